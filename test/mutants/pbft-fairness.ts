@@ -37,6 +37,13 @@ export const BUGS: Bugs = {
     why: 'A primary with a damaged log sends a request to itself, which stops the node.',
     caughtBy: { test: { file: 'consensus/pbft/damaged-log.test.ts', title: 'not to itself' } },
   },
+  'pbft-mute-primary-queues': {
+    file: 'consensus/pbft/new-view.ts',
+    find: '  if (s.mute) return\n',
+    replace: '',
+    why: 'A primary with a damaged log keeps requests in a queue that it never proposes.',
+    caughtBy: { test: { file: 'consensus/pbft/damaged-log.test.ts', title: 'broadcasts its' } },
+  },
   'pbft-votes-resent-for-free': {
     file: 'consensus/pbft/status.ts',
     find: '  chargeResend(s, to, 0)\n  out.send(to, vote)',

@@ -1,8 +1,18 @@
 /** A replica whose disk lost records. */
 import { expect, it } from 'vitest'
 import { pbft } from '../../../../src/consensus/pbft/index.js'
+import { primary } from '../../../../src/consensus/pbft/state.js'
 import { PbftCluster } from '../../../support/pbft-cluster.js'
 import { status } from '../../../support/pbft-statements.js'
+
+/** Restarts a replica with a log that has lost records, including all of the given type. */
+function damage(cluster: PbftCluster, id: string, lostType?: string): void {
+  const replica = cluster.replica(id)
+  replica.crash()
+  replica.rewrite([...replica.records.filter(({ type }) => type !== lostType), { type: 'Lost' }])
+  replica.start()
+  cluster.meet()
+}
 
 it('a primary with a damaged log neither proposes nor votes, not even repeatedly', () => {
   const cluster = new PbftCluster(4)
@@ -25,10 +35,7 @@ it('a primary with a damaged log neither proposes nor votes, not even repeatedly
 it("a primary with a damaged log passes a peer's request on to the others, not to itself", () => {
   const cluster = new PbftCluster(4)
   const n1 = cluster.replica('n1')
-  n1.crash()
-  n1.rewrite([...n1.records, { type: 'Lost' }])
-  n1.start()
-  cluster.meet()
+  damage(cluster, 'n1')
   const receivers = new Set<string>()
   cluster.tamper = (flight) => {
     if (flight.from === 'n1' && flight.message.type === 'Forward') receivers.add(flight.to)
@@ -39,6 +46,46 @@ it("a primary with a damaged log passes a peer's request on to the others, not t
   cluster.pass(100)
   expect([...receivers]).toEqual(['n2', 'n3', 'n4'])
   expect(n1.core.state.waiting.size).toBe(0)
+})
+
+it.each([
+  [
+    'a new epoch',
+    () => {
+      const cluster = new PbftCluster(5)
+      damage(cluster, 'n1')
+      const requests = [cluster.resize('remove', 'n5', 1)]
+      for (const replica of cluster.up) replica.step({ type: 'Propose', requests })
+      for (let tick = 0; tick < 100 && cluster.replica('n1').core.state.epoch === 0; tick++)
+        cluster.pass(1)
+      return { cluster, id: 'n1' }
+    },
+  ],
+  [
+    'its own lost NEW-VIEW',
+    () => {
+      const cluster = new PbftCluster(4)
+      cluster.meet()
+      cluster.replica('n1').step({ type: 'TransferLeadership', to: null })
+      cluster.pass(20)
+      damage(cluster, 'n2', 'NewViewAccepted')
+      cluster.pass(30)
+      return { cluster, id: 'n2' }
+    },
+  ],
+])('a damaged replica that is primary by %s broadcasts its requests in that view', (_, setUp) => {
+  const { cluster, id } = setUp()
+  const { state } = cluster.replica(id).core
+  expect([state.active, primary(state)]).toEqual([true, id])
+  const { view } = state
+  const receivers = new Set<string>()
+  cluster.onSent = ({ from, to, message }) => {
+    if (from === id && message.type === 'Forward' && state.view === view) receivers.add(to)
+  }
+  cluster.replica(id).step({ type: 'Propose', requests: [cluster.request()], forward: true })
+  cluster.pass(100)
+  expect(receivers.size).toBe(3)
+  expect(state.waiting.size).toBe(0)
 })
 
 it('a replica that lost a NEW-VIEW is not active in that view', () => {
