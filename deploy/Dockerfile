@@ -1,4 +1,4 @@
-# docker build --tag quorate:0.8.0 --file deploy/Dockerfile .
+# docker build --tag quorate:0.9.0 --file deploy/Dockerfile .
 # Not tested with Docker; its steps were run by hand.
 FROM node:24-slim AS build
 WORKDIR /quorate
