@@ -30,10 +30,10 @@ export const BUGS: Bugs = {
   },
   'damage-cut-off': {
     file: 'consensus/raft/loss.ts',
-    find: `  Log.truncate(log, agreed)
+    find: `prependHoles(log, shape)
   appendHoles(log, shape)
 `,
-    replace: `  Log.truncate(log, agreed)
+    replace: `prependHoles(log, shape)
 `,
     why: 'A node truncates its log at damaged entries, and so loses intact ones after them that it had acknowledged.',
     caughtBy: { mode: 'raft' },

@@ -35,6 +35,7 @@ export function reconcileWithShape(log: Log.Log, written: Shape): void {
     return
   }
   Log.truncate(log, agreed)
+  if (firstListed === shape.base.index + 1) prependHoles(log, shape)
   appendHoles(log, shape)
   if (shape.base.index > Log.snapshotIndex(log)) useBaseOf(log, shape, configuration)
 }
@@ -110,13 +111,33 @@ function beginAt(log: Log.Log, begin: EntryId): void {
   log.offset = begin
 }
 
+/**
+ * Adds placeholders for the entries of deleted segments, unless a snapshot covers them. Otherwise:
+ * 1. The node rewrites a corrupted log, 70 to 111, and crashes while it deletes the old segments.
+ * 2. The new copy is corrupted, too. The remaining old segments begin at 76.
+ * 3. The node refuses to start, although it knows the terms of 70 to 75, and its peers have them.
+ */
+function prependHoles(log: Log.Log, shape: Shape): void {
+  if (log.lostBase !== null || log.offset.index <= shape.base.index) return
+  const holes = holesBetween(shape, shape.base.index, log.offset.index)
+  log.offset = shape.base
+  log.entries = [...holes, ...log.entries]
+  log.batches = [...holes.map(() => 0), ...log.batches]
+  log.holes = [...holes.map(({ index }) => index), ...log.holes]
+}
+
 function appendHoles(log: Log.Log, shape: Shape): void {
-  const holes: LogEntry[] = []
-  for (let index = Log.lastIndex(log) + 1; index <= shape.lastIndex; index++)
-    holes.push(Log.holeAt({ index, term: present(termIn(shape, index), 'term in the shape') }))
+  const holes = holesBetween(shape, Log.lastIndex(log), shape.lastIndex)
   Log.append(log, holes, 0)
   for (const hole of holes) log.holes.push(hole.index)
   log.told = shape.configuration
+}
+
+function holesBetween(shape: Shape, after: Index, through: Index): LogEntry[] {
+  const holes: LogEntry[] = []
+  for (let index = after + 1; index <= through; index++)
+    holes.push(Log.holeAt({ index, term: present(termIn(shape, index), 'term in the shape') }))
+  return holes
 }
 
 function loseBase(

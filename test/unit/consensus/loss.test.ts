@@ -315,6 +315,18 @@ describe('a shape after damage', () => {
     expect(lastIndex(other.state.log)).toBe(100)
   })
 
+  it('makes holes of the entries of deleted segments that no snapshot covers', () => {
+    const taken: WalRecord = { type: 'SnapshotTaken', snapshot: meta(5, 2) }
+    const shape = shapeOf(...before, taken, ...gone, append(10, 12, 3))
+    const state: WalRecord = { type: 'State', term: 3, votedFor: 'n2', snapshot: meta(5, 2) }
+    const remaining = [state, append(10, 11, 3), shape]
+    const core = recovered(remaining)
+    expect(holesOf(core)).toEqual(['6@2', '7@2', '8@2', '9@3', '12@3'])
+    expect(checkState(core.state)).toBe(null)
+    const later = recovered([...remaining, { type: 'SnapshotTaken', snapshot: meta(9, 3) }])
+    expect(holesOf(later)).toEqual(['12@3'])
+  })
+
   it('a later shape with the snapshot does not replace the entries in between', () => {
     const short = { ...DEFAULT_OPTIONS, shapeRunsMax: 1 }
     const taken: WalRecord = { type: 'SnapshotTaken', snapshot: meta(5, 2) }
