@@ -7,6 +7,7 @@ import type {
   WatchCreateRequest,
   WatchRequest,
 } from '../../gen/etcd/api/etcdserverpb/rpc.js'
+import { KV_ERRORS } from '../../machine/kv/errors.js'
 import { keyRange } from '../../machine/kv/range.js'
 import type { KeyRange } from '../../machine/kv/store.js'
 import type { Version } from '../../machine/kv/version.js'
@@ -279,7 +280,7 @@ export class WatchStream implements WatchSink {
   #refusal(request: WatchCreateRequest, range: KeyRange): string | null {
     const { end, key } = range
     if (end !== '' && end !== null && key >= end) return 'mvcc: watcher range is empty'
-    if (request.startRevision < 0) return 'mvcc: required revision is negative'
+    if (request.startRevision < 0) return KV_ERRORS.compacted.message
     // The id 0 asks the server to assign an id, even if a watch with the id 0 exists.
     const taken = request.watchId !== 0 && this.#watchers.has(request.watchId)
     if (request.watchId === NO_WATCH || taken)

@@ -49,6 +49,10 @@ function opened(source: WatchSource = PENDING) {
   return { answers, tasks, source, hub, create, askProgress, flow }
 }
 
+it('a watch from a negative revision is cancelled as compacted, as in etcd', () => {
+  expect(opened().create(0, -1)).toBe('etcdserver: mvcc: required revision has been compacted')
+})
+
 it('watch id 0 requests a free id, and a given id that is taken is rejected', () => {
   const { create } = opened()
   expect([0, 0, 7, 7, 0].map((id) => create(id))).toEqual([
