@@ -58,7 +58,9 @@ export class CallHeads {
     if (timeout === undefined) return { type: 'Call', route, isGzip, timeoutMs: null }
     const ms = timeoutMsOf(timeout)
     if (ms === null) return rejected(Code.INVALID_ARGUMENT, 'malformed grpc-timeout')
-    return { type: 'Call', route, isGzip, timeoutMs: Math.min(Math.floor(ms), TIMEOUT_MS_MAX) }
+    // etcd's Go client resends a write with no time left if its own timer is late.
+    if (ms === 0) return rejected(Code.DEADLINE_EXCEEDED, 'Deadline exceeded')
+    return { type: 'Call', route, isGzip, timeoutMs: Math.min(ms, TIMEOUT_MS_MAX) }
   }
 }
 

@@ -4,6 +4,7 @@
  */
 import type { X509Certificate } from 'node:crypto'
 import type { ClientConnection } from './clients.js'
+import { Deadline } from './deadline.js'
 import { Errors } from './http2/errors.js'
 import type { HeaderList } from './http2/fields.js'
 import type { Stream, StreamUser } from './http2/stream.js'
@@ -39,9 +40,7 @@ export abstract class Call implements CallContext, StreamUser, Stallable {
   protected readonly client: ClientConnection
   readonly #number: number
   readonly #headers: HeaderList
-  /** The call's deadline in monotonic ms. Infinity if it has none. */
-  readonly #deadline: number
-  readonly #timer: NodeJS.Timeout | null
+  readonly #deadline: Deadline | null
   #trailers: Record<string, string> | null = null
   #callbacks: (() => void)[] | null = null
   #isCancelled = false
@@ -65,8 +64,7 @@ export abstract class Call implements CallContext, StreamUser, Stallable {
     this.#readsSince = open.tick
     this.#readAt = open.tick
     this.#sentAt = open.tick
-    this.#deadline = timeoutMs === null ? Number.POSITIVE_INFINITY : performance.now() + timeoutMs
-    this.#timer = timeoutMs === null ? null : setTimeout(() => this.#onDeadline(), timeoutMs)
+    this.#deadline = timeoutMs === null ? null : new Deadline(timeoutMs, () => this.#onDeadline())
     this.#number = open.add(this)
     stream.user = this
   }
@@ -115,7 +113,7 @@ export abstract class Call implements CallContext, StreamUser, Stallable {
   }
 
   remainingMs(): number {
-    return Math.max(0, this.#deadline - performance.now())
+    return this.#deadline?.remainingMs() ?? Number.POSITIVE_INFINITY
   }
 
   get cancelled(): boolean {
@@ -175,7 +173,7 @@ export abstract class Call implements CallContext, StreamUser, Stallable {
 
   onClosed(): void {
     this.settle()
-    if (this.#timer !== null) clearTimeout(this.#timer)
+    this.#deadline?.clear()
     this.open.remove(this.#number)
     if (!this.#isFinished) this.#cancel()
     this.closed()

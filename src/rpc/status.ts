@@ -70,6 +70,22 @@ export function isGoClient(userAgent = ''): boolean {
 }
 
 /**
+ * Whether the client may resend a write after this error. etcd's Go client does so after these two
+ * codes until its own timer fires, which can be later than the server's: their clocks differ.
+ */
+export function isResent({ code }: RpcError, path = '', userAgent = ''): boolean {
+  if (code !== Code.DEADLINE_EXCEEDED && code !== Code.CANCELLED) return false
+  return isGoClient(userAgent) && path.startsWith('/etcdserverpb.')
+}
+
+export const TIMED_OUT = 'etcdserver: request timed out'
+
+/** etcd's error for a request that may have been executed. No client resends a write after it. */
+export function timedOut(): RpcError {
+  return new RpcError(Code.UNAVAILABLE, TIMED_OUT)
+}
+
+/**
  * Returns the error text to send to this client. A request that this server has not executed may be
  * retried elsewhere, but some clients can tell that only from the text:
  * - etcd's Go client retries a write after one specific text.

@@ -6,7 +6,7 @@ import { tooManyRequests } from './message-reader.js'
 import { writeMessages } from './message-writer.js'
 import { isEndless } from './methods.js'
 import type { OpenCalls } from './open-calls.js'
-import { answerNotBuffered, Code, RpcError } from './status.js'
+import { answerNotBuffered, Code, isResent, RpcError, timedOut } from './status.js'
 import type { Reservation, Route } from './types.js'
 
 export type UnaryRoute = Route & { readonly kind: 'unary' }
@@ -18,6 +18,7 @@ export class UnaryCall extends Call {
   readonly #route: UnaryRoute
   readonly #serve: ServeUnary
   #request: Buffer | null = null
+  #hasStarted = false
   #unread = 0
   #reservation: Reservation | null = null
 
@@ -60,7 +61,9 @@ export class UnaryCall extends Call {
   }
 
   protected override interrupt(error: RpcError): void {
-    if (this.settle()) this.sendStatus(error)
+    if (!this.settle()) return
+    const mayRunTwice = this.#hasStarted && isResent(error, this.path, this.metadata('user-agent'))
+    this.sendStatus(mayRunTwice ? timedOut() : error)
   }
 
   protected override read(): void {
@@ -85,7 +88,8 @@ export class UnaryCall extends Call {
     this.open.scheduler.runWhole(this.client, () => {
       const request = this.#request
       // Skip the call if the client has disconnected or the deadline has passed meanwhile.
-      if (request === null || this.isOver) return
+      if (request === null || this.isOver || this.remainingMs() <= 0) return
+      this.#hasStarted = true
       this.#request = null
       this.open.receiving.release(request.length)
       const content = this.reader.unpack(request)

@@ -24,10 +24,9 @@ import { CommandTag, encodeCommand } from '../machine/kv/commands.js'
 import { KV_ERRORS } from '../machine/kv/errors.js'
 import { etcdAuth, etcdKv, etcdLease, etcdMaintenance } from '../rpc/etcd-services.js'
 import { quorate } from '../rpc/services.js'
-import { Code, NOT_EXECUTED, RpcError, VerbatimError } from '../rpc/status.js'
+import { Code, NOT_EXECUTED, RpcError, TIMED_OUT, VerbatimError } from '../rpc/status.js'
 import { type CallContext, type Route, type UnaryHandler, unary } from '../rpc/types.js'
 import { invalid } from './errors.js'
-import { TIMED_OUT } from './etcd/errors.js'
 
 export interface TypedParts {
   readonly commandBytesMax: number

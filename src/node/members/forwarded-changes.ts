@@ -11,7 +11,7 @@ import { ChangeMembersRequest, ChangeMembersResponse } from '../../gen/quorate/p
 import { ROOT } from '../../machine/auth/rights.js'
 import { type ConnectOptions, connect } from '../../rpc/channel.js'
 import { peer } from '../../rpc/services.js'
-import { Code, RpcError } from '../../rpc/status.js'
+import { Code, RpcError, TIMED_OUT } from '../../rpc/status.js'
 import { type CallContext, type Route, unary } from '../../rpc/types.js'
 import { type ForwardToLeader, UNREADABLE_CHANGE } from '../../server/etcd/member-changes.js'
 import { noLeader } from '../../server/etcd/streams.js'
@@ -90,9 +90,13 @@ export function forwardToLeader(
         throw new RpcError(Code.FAILED_PRECONDITION, `${endpoint} does not have the cluster secret`)
       return method.response.decode(answer.response)
     } catch (error) {
+      if (!(error instanceof RpcError)) throw error
       // Version 0.1.0 does not implement this call.
-      if (error instanceof RpcError && error.code === Code.UNIMPLEMENTED)
+      if (error.code === Code.UNIMPLEMENTED)
         throw new RpcError(Code.FAILED_PRECONDITION, UNREADABLE_CHANGE)
+      // These codes refer to the call to the leader. The client's own deadline may be much later.
+      if (error.code === Code.DEADLINE_EXCEEDED || error.code === Code.CANCELLED)
+        throw new RpcError(Code.UNAVAILABLE, TIMED_OUT, {}, error.undelivered)
       throw error
     } finally {
       channel.close()

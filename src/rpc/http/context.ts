@@ -1,6 +1,7 @@
 /** The handler's view of a call over HTTP/1.1. */
 import type { X509Certificate } from 'node:crypto'
 import type { IncomingMessage, ServerResponse } from 'node:http'
+import { Deadline } from '../deadline.js'
 import type { FairScheduler } from '../fair-scheduler.js'
 import { SHORT_TICKS, TICK_MS } from '../open-calls.js'
 import { remoteOf } from '../socket-stream.js'
@@ -11,13 +12,10 @@ import type { CallContext, Reservation } from '../types.js'
 
 const METADATA = 'grpc-metadata-'
 
-/** The longest delay that a timer supports. Longer deadlines are not enforced. */
-const TIMER_MS_MAX = 2 ** 31 - 1
-
 export class HttpContext implements CallContext {
   readonly #request: IncomingMessage
   readonly #response: ServerResponse
-  readonly #deadline: number
+  readonly #deadline: Deadline | null = null
   readonly #scheduler: FairScheduler
   readonly #onDeadline: (() => void)[] = []
   #reservation: Reservation | null = null
@@ -30,12 +28,11 @@ export class HttpContext implements CallContext {
     this.#request = request
     this.#response = response
     this.#scheduler = scheduler
-    this.#deadline = performance.now() + timeoutMs
-    if (timeoutMs > TIMER_MS_MAX) return
-    const timer = setTimeout(() => {
+    if (timeoutMs === Number.POSITIVE_INFINITY) return
+    this.#deadline = new Deadline(timeoutMs, () => {
       for (const callback of this.#onDeadline) callback()
-    }, Math.ceil(timeoutMs))
-    response.once('close', () => clearTimeout(timer))
+    })
+    response.once('close', () => this.#deadline?.clear())
   }
 
   /**
@@ -88,7 +85,7 @@ export class HttpContext implements CallContext {
   }
 
   remainingMs(): number {
-    return Math.max(0, this.#deadline - performance.now())
+    return this.#deadline?.remainingMs() ?? Number.POSITIVE_INFINITY
   }
 
   get cancelled(): boolean {

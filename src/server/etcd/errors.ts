@@ -1,13 +1,12 @@
 /** Errors for requests that are not served. They use etcd's texts, which its clients compare. */
 import { utf8Decode } from '../../base/utf8.js'
+import { verdictOfError } from '../../client/verdict.js'
 import { KV_ERRORS, type KvError } from '../../machine/kv/errors.js'
 import type { ReadOutcome, SubmitOutcome } from '../../replica/driver/outcomes.js'
-import { Code, RpcError } from '../../rpc/status.js'
+import { Code, RpcError, TIMED_OUT, timedOut } from '../../rpc/status.js'
 import { notExecuted } from '../errors.js'
 
 type Refused = Exclude<SubmitOutcome, { type: 'Answer' }> | Exclude<ReadOutcome, { type: 'Ready' }>
-
-export const TIMED_OUT = 'etcdserver: request timed out'
 
 export function etcdError(outcome: Refused): RpcError {
   switch (outcome.type) {
@@ -19,10 +18,21 @@ export function etcdError(outcome: Refused): RpcError {
       if ('timedOut' in outcome) return notExecuted(Code.UNAVAILABLE, TIMED_OUT)
       return new RpcError(Code.RESOURCE_EXHAUSTED, 'etcdserver: too many requests')
     case 'Indeterminate':
-      return new RpcError(Code.UNAVAILABLE, TIMED_OUT)
+      return timedOut()
     case 'Unsupported':
       return new RpcError(Code.UNIMPLEMENTED, 'etcdserver: reads are ordered here')
   }
+}
+
+/**
+ * Rethrows the failure of a step that follows a write in the same call. The step may have had no
+ * effect, but the call has, so the error must not invite the client to send the call again.
+ */
+export function failAfterWrite(error: unknown): never {
+  if (!(error instanceof RpcError)) throw error
+  const unmarked = new RpcError(error.code, error.message)
+  const { type } = verdictOfError(unmarked)
+  throw type === 'Indeterminate' || type === 'Rejected' ? unmarked : timedOut()
 }
 
 /** The error for a full store, marked as not executed. etcd sends it for executed writes too. */

@@ -4,6 +4,7 @@ import { CommandTag } from '../../machine/kv/commands.js'
 import { etcdKv } from '../../rpc/etcd-services.js'
 import { type Route, streaming, unary } from '../../rpc/types.js'
 import { runCommand, runWrite } from './commands.js'
+import { failAfterWrite } from './errors.js'
 import { type RangeParts, serveRange } from './range-stream.js'
 
 export function kvRoutes(parts: RangeParts): Route[] {
@@ -18,7 +19,8 @@ export function kvRoutes(parts: RangeParts): Route[] {
     streaming(etcdKv.rangeStream, (stream, context) => serveRange(parts, stream, context)),
     unary(etcdKv.compact, async (request, context) => {
       const response = await runCommand(parts, COMPACT, request, context)
-      if (CompactionRequest.decode(request).physical) await parts.defragmenter?.finishCompaction()
+      if (CompactionRequest.decode(request).physical)
+        await parts.defragmenter?.finishCompaction().catch(failAfterWrite)
       return response
     }),
   ]

@@ -11,6 +11,7 @@ import {
 import { etcdCluster } from '../../../src/rpc/etcd-services.js'
 import { PEER_PORT_LIMITS } from '../../../src/rpc/limits.js'
 import { createServer } from '../../../src/rpc/server.js'
+import { Code, RpcError } from '../../../src/rpc/status.js'
 import { type CallContext, unary } from '../../../src/rpc/types.js'
 import { authError } from '../../../src/server/etcd/errors.js'
 import { AuditTrail } from '../../../src/server/etcd/users/trail.js'
@@ -37,6 +38,8 @@ interface Scenario {
   readonly enabled?: boolean
   /** False until a new cluster has its first users. */
   readonly serves?: boolean
+  /** The status with which the leader ends the call after the change. */
+  readonly endsWith?: Code
 }
 
 /** Sends a removal from the follower n2 to the leader n1, which answers as if it had made it. */
@@ -56,6 +59,7 @@ async function passOn(follower: PeerAuth, scenario: Scenario = {}) {
   }
   const removal = unary(etcdCluster.memberRemove, ({ ID }: MemberRemoveRequest) => {
     removed.push(ID)
+    if (scenario.endsWith !== undefined) throw new RpcError(scenario.endsWith, 'ended')
     return { header: undefined, members: [] }
   })
   const admitRootNamed = (name: string | undefined) =>
@@ -106,6 +110,16 @@ it('the leader makes the change that a follower passes on, and logs who made it'
 it('a follower passes changes on after a restart, when it only knows the members from its snapshot', async () => {
   expect(await passOn(SECRET, { configuredAt: 8 })).toMatchObject({ removed: ['5'] })
 })
+
+it.each([Code.DEADLINE_EXCEEDED, Code.CANCELLED])(
+  'a follower does not relay the status %i, after which a client may resend the change',
+  async (endsWith) => {
+    expect(await passOn(SECRET, { endsWith })).toMatchObject({
+      error: 'etcdserver: request timed out',
+      removed: ['5'],
+    })
+  },
+)
 
 describe('without proof of membership', () => {
   const leader = NONE

@@ -17,7 +17,6 @@ import {
   awaitTurn,
   joinQueue,
   type LockParts,
-  leaseOf,
   prefixOf,
   signalOf,
   withEtcdLockCode,
@@ -47,14 +46,13 @@ export function electionRoutes(parts: LockParts): Route[] {
 
 async function campaign(
   parts: LockParts,
-  { name, lease: asked, value }: CampaignRequest,
+  { name, lease, value }: CampaignRequest,
   context: CallContext,
 ): Promise<CampaignResponse> {
   const keys = new Keyspace(parts, context)
   const prefix = prefixOf(name)
-  const lease = await leaseOf(parts, asked, context)
-  const place = await joinQueue(keys, prefix, { lease, value })
-  const leader = { name, key: place.key, rev: place.rev, lease }
+  const place = await joinQueue(parts, context, prefix, { lease, value })
+  const leader = { name, key: place.key, rev: place.rev, lease: place.lease }
   // If the lease was already a candidate, it keeps its position, and only its value is updated.
   if (place.found !== null && !equalBytes(place.found, value))
     await proclaim(parts, leader, value, context)

@@ -12,9 +12,10 @@ import type { WatchHub } from '../../../machine/watch/hub.js'
 import { Code, RpcError } from '../../../rpc/status.js'
 import type { CallContext } from '../../../rpc/types.js'
 import { type CommandCall, type CommandParts, runCommand } from '../commands.js'
+import { failAfterWrite } from '../errors.js'
 import { randomLeaseId } from '../lease/lease-id.js'
 import { waitForAnyDeletion } from './changes.js'
-import { deleteOp, getOp, type Keyspace, putOp } from './keyspace.js'
+import { deleteOp, getOp, Keyspace, putOp } from './keyspace.js'
 
 export interface LockParts extends CommandParts {
   readonly hub: WatchHub
@@ -40,11 +41,7 @@ export function prefixOf(name: Uint8Array): Uint8Array {
 }
 
 /** Returns the lease id that the client has given, or grants a new lease if that is 0. */
-export async function leaseOf(
-  parts: CommandParts,
-  asked: string,
-  context: CommandCall,
-): Promise<string> {
+async function leaseOf(parts: CommandParts, asked: string, context: CommandCall): Promise<string> {
   if (asked !== '0') return asked
   const ID = randomLeaseId()
   const request = LeaseGrantRequest.encode({ TTL: String(LEASE_TTL_S), ID }).finish()
@@ -54,12 +51,16 @@ export async function leaseOf(
 
 /** Joins a lock's queue by creating a key for the lease, unless that key exists. */
 export async function joinQueue(
-  keys: Keyspace,
+  parts: CommandParts,
+  context: CommandCall,
   prefix: Uint8Array,
-  { lease, value }: { readonly lease: string; readonly value: Uint8Array },
+  { lease: asked, value }: { readonly lease: string; readonly value: Uint8Array },
 ): Promise<LockPosition> {
+  const lease = await leaseOf(parts, asked, context)
   const key = concat([prefix, utf8Encode(BigInt(lease).toString(16))])
-  const done = await keys.ifCreatedAt(key, 0, [putOp(key, value, lease)], [getOp(key)])
+  const keys = new Keyspace(parts, context)
+  const joining = keys.ifCreatedAt(key, 0, [putOp(key, value, lease)], [getOp(key)])
+  const done = await (lease === asked ? joining : joining.catch(failAfterWrite))
   const { revision, kv } = done
   if (done.succeeded || kv === null) return { key, rev: revision, lease, revision, found: null }
   return { key, rev: kv.createRevision, lease, revision, found: kv.value }
@@ -91,11 +92,11 @@ export async function awaitTurn(
       await waitForAnyDeletion(parts.hub, watched, before.revision + 1, signal)
     }
   } catch (error) {
-    if (!isOurs) throw error
+    if (!isOurs) return failAfterWrite(error)
     const afterwards = keys.afterwards()
     // Ignore a failed deletion: the key is then deleted when its lease expires.
     await afterwards.ifCreatedAt(place.key, place.rev, [deleteOp(place.key)]).catch(() => {})
-    throw error
+    return failAfterWrite(error)
   }
 }
 

@@ -11,7 +11,6 @@ import {
   awaitTurn,
   joinQueue,
   type LockParts,
-  leaseOf,
   prefixOf,
   signalOf,
   withEtcdLockCode,
@@ -34,13 +33,12 @@ export function lockRoutes(parts: LockParts): Route[] {
 
 async function lock(
   parts: LockParts,
-  { name, lease: asked }: LockRequest,
+  { name, lease }: LockRequest,
   context: CallContext,
 ): Promise<LockResponse> {
   const keys = new Keyspace(parts, context)
   const prefix = prefixOf(name)
-  const lease = await leaseOf(parts, asked, context)
-  const place = await joinQueue(keys, prefix, { lease, value: EMPTY })
+  const place = await joinQueue(parts, context, prefix, { lease, value: EMPTY })
   const revision = await awaitTurn(parts, keys, prefix, place, signalOf(context))
   return { header: parts.headers.of(revision), key: place.key }
 }

@@ -1,0 +1,57 @@
+/** A call that has written something never reports that it had no effect. */
+import { expect, it, vi } from 'vitest'
+import { verdictOfError } from '../../../../src/client/verdict.js'
+import { CompactionRequest } from '../../../../src/gen/etcd/api/etcdserverpb/rpc.js'
+import { etcdElection, etcdKv, etcdLock } from '../../../../src/rpc/etcd-services.js'
+import { THIS_NODE } from '../../../../src/rpc/work-queue.js'
+import { notServing } from '../../../../src/server/etcd/errors.js'
+import { kvRoutes } from '../../../../src/server/etcd/kv-service.js'
+import { b, command } from '../../machine/helpers.js'
+import { servedMember } from './served.js'
+
+const at = servedMember((member) => member.apply(command.grant('1', 60)))
+
+const REJECTIONS = [
+  { type: 'NotLeader', leader: null },
+  { type: 'Overloaded', reason: 'busy' },
+]
+const CALLS = [
+  ['Lock', etcdLock.lock],
+  ['Campaign', etcdElection.campaign],
+]
+const cases = CALLS.flatMap((call) => REJECTIONS.map((one) => [call[0], one.type, call[1], one]))
+
+const verdictOf = (call) =>
+  call.then(
+    () => 'Answer',
+    (error) => verdictOfError(error).type,
+  )
+const join = (method, lease) =>
+  verdictOf(at.channel.unary(method, { name: b('l'), lease, value: b('v') }, { timeoutMs: 5_000 }))
+
+it.for(cases)('%s is not executed if its first write meets %s', async ([, type, method, one]) => {
+  at.member.refuses = one
+  expect([await join(method, '1'), await join(method, '0')]).toEqual([type, type])
+})
+
+it.for(cases)('%s is indeterminate if it has a key and meets %s', async ([, , method, one]) => {
+  at.member.refusesReads = one
+  expect(await join(method, '1')).toBe('Indeterminate')
+})
+
+it.for(cases)('%s is indeterminate if it has a lease and meets %s', async ([, , method, one]) => {
+  const { backend } = at.member
+  const { submit } = backend
+  vi.spyOn(backend, 'submit').mockResolvedValue(one).mockImplementationOnce(submit)
+  expect(await join(method, '0')).toBe('Indeterminate')
+})
+
+it('a physical compaction is indeterminate if the node stops during its cleanup', async () => {
+  const { backend, space, kv } = at.member
+  const defragmenter = { finishCompaction: () => Promise.reject(notServing()) }
+  const routes = kvRoutes({ backend, space, headers: { complete: (bytes) => bytes }, defragmenter })
+  const { handler } = routes.find(({ method }) => method.path === etcdKv.compact.path)
+  const request = CompactionRequest.encode({ revision: 1, physical: true }).finish()
+  expect(await verdictOf(handler(request, THIS_NODE))).toBe('Indeterminate')
+  expect(kv.compactRevision).toBe(1)
+})
