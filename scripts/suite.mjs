@@ -20,7 +20,7 @@ const env = { ...process.env, SKIP_BUILD: '1' }
 switch (suite) {
   case 'chaos': {
     const filters = takeFlags({ byDefault: env.CHAOS_FOR ?? '10m', atLeast: '30s' })
-    install('fiu-utils')
+    install('fiu-utils', 'golang-go', 'golang-etcd-server-dev', 'etcd-server')
     vitest(filters)
     break
   }

@@ -1,10 +1,39 @@
 /** Clusters of real processes under random faults, and the check of their clients' history. */
-import { expect, it } from 'vitest'
+import { expect, it, onTestFinished } from 'vitest'
 import { OPERATIONS_MIN, SEED, SHARES } from './support/budget.js'
+import { gatewayOf, startEtcdLoad } from './support/etcd-client.js'
 import { Nemesis } from './support/nemesis.js'
 import { chaosRun } from './support/run.js'
+import { judgeEtcdClient } from './support/verdict.js'
 
 let completed = 0
+
+/** Runs etcd's Go client during the faults, and checks what it has observed. Returns its counts. */
+async function withEtcdClient(cluster, faults) {
+  const names = cluster.protocol === 'pbft' ? ['n1', 'n2'] : []
+  const gateways = await Promise.all(names.map((name) => gatewayOf(cluster, name)))
+  for (const gateway of gateways) onTestFinished(gateway.close)
+  const load = startEtcdLoad(cluster.root, {
+    endpoints: (gateways.length > 0 ? gateways : cluster.nodes).map(({ endpoint }) => endpoint),
+    callers: 6,
+    watches: 3,
+    deadlineMs: { min: 2, max: 3_000 },
+    pauseMs: 40,
+    seed: SEED,
+  })
+  onTestFinished(load.kill)
+  await faults()
+  await load.finish()
+  const problems = await judgeEtcdClient(cluster.root, load.observed)
+  if (problems.length > 0) throw new Error(problems.join('\n'))
+  const writes = load.observed.operations.filter(({ f }) => f !== 'read')
+  const [ok, unknown] = ['ok', 'info'].map(
+    (type) => writes.filter((one) => one.type === type).length,
+  )
+  expect(ok, "acknowledged writes of etcd's client").toBeGreaterThan(0)
+  expect(unknown, "writes of etcd's client without a response").toBeGreaterThan(0)
+  return `etcd's client: ${ok} writes acknowledged and ${unknown} of unknown outcome`
+}
 
 for (const { name, protocol, nodes, forMs } of SHARES)
   it(
@@ -18,7 +47,7 @@ for (const { name, protocol, nodes, forMs } of SHARES)
         seed: SEED,
         nemesis: async ({ cluster }) => {
           const nemesis = new Nemesis(cluster, { seed: SEED + nodes, forMs })
-          await nemesis.run()
+          counts.push(await withEtcdClient(cluster, () => nemesis.run()))
           counts.push(...[...nemesis.counts].sort().map(([kind, count]) => `${kind} ${count}`))
           counts.push(`recovered within ${Math.max(...nemesis.recoveries)} ms`)
         },

@@ -1,10 +1,12 @@
 /** The checks after a run, whatever faults it had. */
-import { readdirSync, readFileSync } from 'node:fs'
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { LocalCluster } from '../../../../src/cli/local/cluster.js'
 import { quorate } from '../../../process/support/cluster.js'
+import type { Observations } from './etcd-client.js'
 import type { History } from './history.js'
 import { judgeLists } from './lists.js'
+import { judgeWrites } from './writes.js'
 
 /** The timeout of the checker. */
 const CHECK_MS_MAX = 120_000
@@ -46,25 +48,31 @@ async function judgeHashes(cluster: LocalCluster): Promise<string[]> {
   return [`state hashes differ: ${rows.map((row) => `${row.name} ${row.stateHash}`).join(', ')}`]
 }
 
-/** Runs `quorate check` on the recorded history. A check that takes too long fails as well. */
-async function judgeHistory(history: History): Promise<string[]> {
-  const problems = judgeLists(history.lines)
-  const picture = history.path.replace(/\.jsonl$/, '.html')
+/** Runs `quorate check` on a recorded history. A check that takes too long fails as well. */
+async function judgeHistory(path: string): Promise<string[]> {
+  const picture = path.replace(/\.jsonl$/, '.html')
   const ran = await quorate(
     [
-      ...['check', history.path, '--model', 'kv', '--failed-cas', 'observed'],
+      ...['check', path, '--model', 'kv', '--failed-cas', 'observed'],
       ...['--timeout', `${CHECK_MS_MAX}ms`, '--html', picture],
     ],
     { timeoutMs: 3 * CHECK_MS_MAX },
   )
-  if (ran.code !== 0) problems.push(`check ended with ${ran.code}: ${ran.stdout}${ran.stderr}`)
-  return problems
+  return ran.code === 0 ? [] : [`check ended with ${ran.code}: ${ran.stdout}${ran.stderr}`]
+}
+
+/** Returns one line for each problem in what etcd's Go client has observed. */
+export async function judgeEtcdClient(root: string, observed: Observations): Promise<string[]> {
+  const path = join(root, 'etcd-history.jsonl')
+  writeFileSync(path, observed.operations.map((line) => `${JSON.stringify(line)}\n`).join(''))
+  const problems = [...judgeWrites(observed), ...(await judgeHistory(path))]
+  return problems.map((problem) => `etcd's client: ${problem}`)
 }
 
 /** Returns one line for each problem. The cluster is healed and runs, and the clients have stopped. */
 export async function judge(cluster: LocalCluster, history: History): Promise<string[]> {
   const problems = await judgeHashes(cluster)
-  problems.push(...(await judgeHistory(history)))
+  problems.push(...judgeLists(history.lines), ...(await judgeHistory(history.path)))
   problems.push(...judgeProcesses(cluster))
   return problems
 }
