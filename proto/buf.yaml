@@ -12,4 +12,7 @@ lint:
     - google
 breaking:
   use:
-    - WIRE
+    # WIRE alone allows two fields to swap their numbers. The JSON gateway and generated clients also use the names.
+    - WIRE_JSON
+    - PACKAGE_SERVICE_NO_DELETE
+    - RPC_NO_DELETE

@@ -2,6 +2,7 @@
 // compressed with brotli, to test/released/VERSION. By default it writes all of these samples:
 //
 //   types              its declarations, for scripts/released-types.mjs
+//   proto              its protobuf definitions as a buf image, for scripts/released-proto.mjs
 //   PROTOCOL-store     the files of a cluster with users and changed members, and what clients read there
 //   PROTOCOL-machine   the files of embedded nodes with a machine of their own, and its state
 //   PROTOCOL-defined   the same with the defined machine of shop.mjs
@@ -13,6 +14,7 @@
 //   raft-forked        the same with a fork
 //   pbft-parties       the files of the cluster in parties.mjs, its backup, and what its application reads
 //   pbft-rootless      the same without a root, and its signed changes
+import { execFileSync } from 'node:child_process'
 import {
   mkdirSync,
   mkdtempSync,
@@ -169,6 +171,12 @@ function filesOf(root) {
   })
 }
 
+function protoImage() {
+  const buf = join(import.meta.dirname, '../../node_modules/.bin/buf')
+  const args = ['build', 'proto', '--exclude-source-info', '--output', '-#format=json']
+  return JSON.parse(execFileSync(buf, args, { cwd: build }))
+}
+
 function save(name, content) {
   const folder = join(import.meta.dirname, VERSION)
   mkdirSync(folder, { recursive: true })
@@ -177,6 +185,7 @@ function save(name, content) {
 
 const isWanted = (name) => process.argv.length <= 3 || process.argv.includes(name, 3)
 if (isWanted('types')) save('types', declarations(build))
+if (isWanted('proto')) save('proto', protoImage())
 const both = {
   store: writeStore,
   machine: writeMachine,
