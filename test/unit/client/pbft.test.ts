@@ -485,6 +485,10 @@ describe('a rejected upgrade', () => {
     const put = client.put('b', '2')
     await expect(client.enable(['users'])).rejects.toThrow('n4 runs an earlier release')
     cluster.node('n1').lie = 'none'
+    // Skip the 15 s after which the client resends a request that has no response.
+    const now = performance.now.bind(performance)
+    const clock = vi.spyOn(performance, 'now').mockImplementation(() => now() + 15_000)
+    closing.push({ close: () => clock.mockRestore() })
     await put
   })
 })
