@@ -3,7 +3,7 @@
 //   npm run test:soak -- [--for 2h] [--seed N]
 //   npm run test:browser -- [FILES...]                  CHROMIUM names a browser that is not on the PATH
 //   npm run test:troubles -- [FILES...]                 needs root on Linux, for small disks and a dead DNS
-//   npm run test:interop -- [FILES...] [--etcd-suite]   the flag adds etcd's own end-to-end tests
+//   npm run test:interop -- [FILES...] [--etcd-suite]   the flag adds etcd's own end-to-end and functional tests
 //   npm run test:take-over -- [--seed FIRST] [--seeds 30]
 import { spawnSync } from 'node:child_process'
 import { randomInt } from 'node:crypto'
@@ -48,7 +48,9 @@ switch (suite) {
     if (files.length === 0 || !files.every(isOtherFile))
       install('postgresql', 'patroni', 'python3-etcd')
     vitest(filters)
-    if (filters.length < args.length) process.exitCode = node('test/suites/interop/etcd-suite.mjs')
+    if (filters.length < args.length)
+      for (const script of ['etcd-suite.mjs', 'etcd-functional.mjs'])
+        if (node(`test/suites/interop/${script}`) !== 0) process.exitCode = 1
     break
   }
   case 'take-over': {
