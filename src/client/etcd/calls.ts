@@ -248,6 +248,8 @@ export class Calls {
 
   /** Returns whether a stream that ended for this reason may be opened again with a new login. */
   renewsLogin(reason: string): boolean {
+    // `close` also ends the streams, and leaves no channel to log in at.
+    if (this.closed) return false
     return this.#login?.renew(reason, this.#loginAt(this.#next())) ?? false
   }
 

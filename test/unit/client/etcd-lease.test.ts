@@ -18,6 +18,20 @@ async function connected() {
   return client
 }
 
+it.each([
+  ['with', { user: { name: 'ann', password: 'x' } }],
+  ['without', {}],
+])('a client %s a user can be closed while a renewal is in flight', async (_, login) => {
+  const { channel, close } = await new Member().serve()
+  ends.push(close)
+  const client = new EtcdClient({ endpoints: [channel.endpoint], ...login })
+  const lease = await client.lease(60)
+  const renewal = lease.keepAliveOnce()
+  await new Promise(setImmediate)
+  client.close()
+  await expect(renewal).rejects.toMatchObject({ kind: 'Indeterminate' })
+})
+
 it('locks with the same name exclude each other, even with the same lease', async () => {
   const client = await connected()
   const lease = await client.lease(60)
