@@ -1,4 +1,6 @@
-// What signatures cost here, and whether batches and other threads pay. Run: npm run build && node bench/crypto.mjs
+// What signatures cost here, and whether batches and other threads pay.
+//
+//   npm run build && node bench/crypto.mjs [MS-PER-ROW]
 import { createPublicKey, generateKeyPairSync, sign, verify } from 'node:crypto'
 import { cpus } from 'node:os'
 import { Worker } from 'node:worker_threads'
@@ -16,14 +18,14 @@ parentPort.on('message', (batch) => {
   parentPort.postMessage(batch.map(([message, signature]) => verify(null, message, key, signature)))
 })`
 
-const MS = 1_000
+const MS = Number(process.argv[2] ?? 1_000)
 /** Signed requests that are verified, each once. */
 const VERIFIED = 4_000
 const message = new Uint8Array(200).fill(7)
 const seed = new Uint8Array(32).fill(9)
 const rows = []
 
-/** Calls a second, measured for about a second after a warm-up. */
+/** Calls a second, measured for about MS after a warm-up. */
 function rate(name, call, each = 1) {
   for (let i = 0; i < 50; i++) call()
   const began = performance.now()
@@ -59,11 +61,12 @@ for (const [name, suite] of [
 }
 
 const signer = nodeSuite.signer(seed)
-const voice = { suite: nodeSuite, signer, clusterId: 'bench' }
+const voice = { suite: nodeSuite, signer, clusterId: 'bench', epoch: 0 }
 const keyring = () =>
   new Keyring({
     suite: nodeSuite,
     clusterId: 'bench',
+    epoch: 0,
     replicas: [],
     clients: [{ name: 'c', publicKey: signer.publicKey }],
     allowAnonymousClients: false,

@@ -108,6 +108,8 @@ for (const row of rows) {
   }))
   report({ failure: row.failure, name: row.name, clients })
 }
+// A single failure is only a trial, and has no percentile.
+if (kills === 1) process.exit(0)
 const isInTime = (row) => at(row, 0, 0.95) <= 2 * T && at(row, 0, 1) <= 4 * T
 process.exit(rows.filter(({ name }) => name === 'Quorate').every(isInTime) ? 0 : 1)
 

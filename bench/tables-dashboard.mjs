@@ -16,18 +16,18 @@ import { timerOf } from '../dist/tables/format/timers.js'
 
 const [RUNS, BATCH, PUTS, INDEXED] = [11, 2_000, 120, 500]
 const MAIN = fileURLToPath(new URL('../bin/quorate.js', import.meta.url))
+const rows = Number(process.argv[2] ?? 1_000_000)
 const REQUESTS = [
   ['the first line', 'cluster', {}],
   ['all counts', 'tables', {}],
   ['a page of rows', 'rows', { table: 'users' }],
   ['the last page', 'rows', { table: 'users', isReversed: true }],
-  ['a search by key', 'rows', { table: 'users', search: '5000' }],
+  ['a search by key', 'rows', { table: 'users', search: String(Math.floor(rows / 200)) }],
   ['a search by index', 'rows', { table: 'users', index: 'team', search: 'team7' }],
   ['a page of waiting jobs', 'jobs', { queue: 'mail', state: 'waiting' }],
   ['a page of delayed jobs', 'jobs', { queue: 'mail', state: 'delayed' }],
 ]
 
-const rows = Number(process.argv[2] ?? 1_000_000)
 const dataDir = mkdtempSync(join(tmpdir(), 'quorate-tables-dashboard-'))
 process.on('exit', () => rmSync(dataDir, { recursive: true, force: true }))
 const node = await createNode({ dataDir, listenClient: '127.0.0.1:0' })

@@ -11,7 +11,7 @@ import { connect } from '../dist/rpc/channel.js'
 import { etcdKv, etcdLease, etcdMaintenance, etcdWatch } from '../dist/rpc/etcd-services.js'
 
 const keys = Number(process.argv[2] ?? 1_000_000)
-const program = resolve(process.argv[3] ?? '.', 'bin/quorate.js')
+const program = resolve(process.argv[3] ?? resolve(import.meta.dirname, '..'), 'bin/quorate.js')
 const VALUE_BYTES = 100
 const PUTS_A_TXN = 100
 const TXNS_AT_ONCE = 20
@@ -38,7 +38,10 @@ async function start() {
 /** Resolves when everything that was sent before is executed. */
 async function answers() {
   const ask = () => call(etcdKv.range, rpc.RangeRequest, { key: bytes('a') })
-  while ((await ask().catch(() => null)) === null) await sleep(50)
+  while ((await ask().catch(() => null)) === null) {
+    if (!node.alive) throw new Error(`${program} has exited`)
+    await sleep(50)
+  }
 }
 
 async function stop() {
@@ -84,7 +87,10 @@ async function end(what) {
 
 async function measure(what, task) {
   node.process.child.send('begin')
-  await task().catch((error) => console.log(`${what}: ${error.message}`))
+  await task().catch((error) => {
+    console.log(`${what}: ${error.message}`)
+    process.exitCode = 1
+  })
   // After a timeout the node is still at work.
   await answers()
   await end(what)

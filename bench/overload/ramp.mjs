@@ -147,6 +147,10 @@ async function drainedAfterMs(from) {
 async function smallWriteMs(writer, count) {
   const calls = []
   while (calls.length < count) calls.push(await writer.put('x'))
-  const acknowledged = summarize(calls, 'acknowledged')
-  return acknowledged.count === count ? acknowledged.p50Ms : null
+  const failed = calls.find(({ outcome }) => outcome !== 'acknowledged')
+  if (failed === undefined) return summarize(calls, 'acknowledged').p50Ms
+  console.error(
+    `overload: a small write failed after ${Math.round(failed.ms)} ms: ${failed.message}`,
+  )
+  return null
 }
