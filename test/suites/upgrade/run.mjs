@@ -1,6 +1,11 @@
-// `npm run test:upgrade -- [--protocol raft|pbft] [--only NAME] [--from VERSION [--built FOLDER]]`: replaces the nodes of
-// each earlier release one by one by this build, goes back, and upgrades again.
-// `--only`: the cases whose names begin so. `--built`: a checkout of that release that is already built.
+// `npm run test:upgrade -- [--all] [--protocol raft|pbft] [--only NAME] [--from VERSION [--built FOLDER]] [--list]`:
+// replaces the nodes of an earlier release one by one by this build, goes back, and upgrades again.
+//
+// By default every case starts from the last release. Older releases run only `rolling` and the cases written for them.
+//   --all     every case from every release that supports it. QUORATE_UPGRADES=all does the same
+//   --from    every case from this release. `--built` names a checkout of it that is already built
+//   --only    the cases whose names begin with NAME
+//   --list    prints the selected runs, and runs nothing
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
@@ -64,19 +69,25 @@ const ROOT = resolve(import.meta.dirname, '../../..')
 /** A node that is down soon needs a snapshot of the other build. */
 const FLAGS = ['--snapshot-count', '300']
 
-const text = { type: 'string' }
-const { values } = parseArgs({ options: { protocol: text, only: text, from: text, built: text } })
-const runs = CASES.flatMap(({ versions, protocols, ...rest }) =>
-  versions.flatMap((version) => protocols.map((protocol) => ({ version, protocol, ...rest }))),
-).filter(
-  ({ name, protocol, version }) =>
-    name.startsWith(values.only ?? '') &&
-    [undefined, protocol].includes(values.protocol) &&
-    [undefined, version].includes(values.from),
-)
+const [text, flag] = [{ type: 'string' }, { type: 'boolean' }]
+const { values } = parseArgs({
+  options: { protocol: text, only: text, from: text, built: text, all: flag, list: flag },
+})
+const runs = CASES.filter(({ name }) => name.startsWith(values.only ?? ''))
+  .flatMap(({ protocols, ...rest }) =>
+    selectedVersions(rest).flatMap((version) =>
+      protocols.map((protocol) => ({ version, protocol, ...rest })),
+    ),
+  )
+  .filter(({ protocol }) => [undefined, protocol].includes(values.protocol))
 if (runs.length === 0) {
   console.error(`upgrade: no run matches; there are ${CASES.map(({ name }) => name)} from ${ALL}`)
   process.exit(2)
+}
+if (values.list) {
+  for (const { version, protocol, name } of runs)
+    console.log(`from ${version}: ${protocol}, ${name}`)
+  process.exit(0)
 }
 const built = new Map(values.built === undefined ? [] : [[values.from, resolve(values.built)]])
 const checkouts = mkdtempSync(join(tmpdir(), 'quorate-releases-'))
@@ -108,3 +119,10 @@ try {
 }
 console.log(`upgrade: ${runs.length - failed} passed, ${failed} failed, 0 skipped`)
 process.exit(failed === 0 ? 0 : 1)
+
+/** The newest version of a case is the last release, unless the case was written for an older one. */
+function selectedVersions({ name, versions }) {
+  if (values.from !== undefined) return versions.filter((version) => version === values.from)
+  const isAll = values.all || process.env.QUORATE_UPGRADES === 'all'
+  return isAll || name === 'rolling' ? versions : versions.slice(-1)
+}
