@@ -48,10 +48,10 @@ jobs:
       - uses: actions/setup-node@v5
         with:
           node-version: 20
-      - if: contains(fromJSON('["kubernetes", "chart", "helm", "archive", "grpc"]'), matrix.suite)
+      - if: contains(fromJSON('["kubernetes", "chart", "helm", "archive", "grpc", "benchmarks"]'), matrix.suite)
         uses: mamba-org/setup-micromamba@v3
       # The runner has no mirror of Debian, from which these suites would take etcd 3.5.
-      - if: contains(fromJSON('["interop", "differential", "take-over"]'), matrix.suite)
+      - if: contains(fromJSON('["interop", "differential", "take-over", "benchmarks"]'), matrix.suite)
         run: |
           mkdir -p "$RUNNER_TEMP/etcd"
           gh release download v3.5.16 --repo etcd-io/etcd --pattern '*-linux-amd64.tar.gz' --output - |

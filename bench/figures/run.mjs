@@ -1,7 +1,7 @@
 // Runs one bench so that neither its processes nor its files outlive it, however it ends.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { chmodSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
 
@@ -17,15 +17,23 @@ export async function runBench(command, etcdFolder, minutesMax = 6) {
 
 async function attempt(command, etcdFolder, minutesMax) {
   console.log(`node bench/${command}`)
+  const rows = await runOnce(command.split(' '), { etcdFolder, minutesMax })
+  if (rows.length === 0) throw new Error(`${command} reported nothing`)
+  return rows
+}
+
+/** Returns the reported rows, if any. `output` is a file descriptor for all that the benchmark prints. */
+export async function runOnce(args, { etcdFolder, minutesMax, output = 'inherit' }) {
+  const command = args.join(' ')
   const folder = mkdtempSync(join(tmpdir(), 'quorate-bench-'))
   // Postgres may run as another user.
   chmodSync(folder, 0o711)
   const file = join(folder, 'report.jsonl')
   const PATH = etcdFolder + delimiter + process.env.PATH
-  const child = spawn(process.execPath, command.split(' '), {
+  const child = spawn(process.execPath, args, {
     cwd: join(import.meta.dirname, '..'),
     env: { ...process.env, PATH, TMPDIR: folder, BENCH_REPORT: file },
-    stdio: ['ignore', 'inherit', 'inherit'],
+    stdio: ['ignore', output, output],
     // In a process group of its own, with the nodes that it starts.
     detached: true,
     timeout: minutesMax * 60_000,
@@ -40,6 +48,7 @@ async function attempt(command, etcdFolder, minutesMax) {
     const [code, signal] = await once(child, 'exit')
     if (child.killed) throw new Error(`${command} took more than ${minutesMax} minutes`)
     if (code !== 0) throw new Error(`${command} ended with ${signal ?? `exit code ${code}`}`)
+    if (!existsSync(file)) return []
     const lines = readFileSync(file, 'utf8').trimEnd().split('\n')
     return lines.map((line) => JSON.parse(line))
   } finally {
