@@ -117,6 +117,7 @@ export function withEtcdLockCode(error: unknown): unknown {
     Code.INVALID_ARGUMENT,
     Code.FAILED_PRECONDITION,
     Code.PERMISSION_DENIED,
+    Code.UNAUTHENTICATED,
   ]
   if (!(error instanceof RpcError) || !codes.includes(error.code)) return error
   return new RpcError(Code.UNKNOWN, error.message)

@@ -2,9 +2,10 @@
 import { expect, it, vi } from 'vitest'
 import { verdictOfError } from '../../../../src/client/verdict.js'
 import { CompactionRequest } from '../../../../src/gen/etcd/api/etcdserverpb/rpc.js'
+import { AUTH_ERRORS } from '../../../../src/machine/auth/errors.js'
 import { etcdElection, etcdKv, etcdLock } from '../../../../src/rpc/etcd-services.js'
 import { THIS_NODE } from '../../../../src/rpc/work-queue.js'
-import { notServing } from '../../../../src/server/etcd/errors.js'
+import { authError, notServing } from '../../../../src/server/etcd/errors.js'
 import { kvRoutes } from '../../../../src/server/etcd/kv-service.js'
 import { b, command } from '../../machine/helpers.js'
 import { servedMember } from './served.js'
@@ -44,6 +45,12 @@ it.for(cases)('%s is indeterminate if it has a lease and meets %s', async ([, , 
   const { submit } = backend
   vi.spyOn(backend, 'submit').mockResolvedValue(one).mockImplementationOnce(submit)
   expect(await join(method, '0')).toBe('Indeterminate')
+})
+
+it.for(CALLS)('%s is indeterminate if it has a key and its token expires', async ([, method]) => {
+  const expired = authError(AUTH_ERRORS.invalidToken)
+  vi.spyOn(at.member.backend, 'read').mockRejectedValue(expired)
+  expect(await join(method, '1')).toBe('Indeterminate')
 })
 
 it('a physical compaction is indeterminate if the node stops during its cleanup', async () => {
