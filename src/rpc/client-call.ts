@@ -159,8 +159,8 @@ export class ClientCall implements StreamUser, RawStream {
   /** Called when the HTTP/2 stream closes. Fails the call unless its status has already arrived. */
   onClosed(code: ErrorCode | null): void {
     if (this.#isOver || this.#end !== undefined) return
-    const isUnsent = this.#stream?.isSent !== true
-    this.#finish(isUnsent ? unsent('the connection was lost') : lost(code))
+    if (this.#stream?.isSent !== true) this.#finish(unsent('the connection was lost'))
+    else this.#finish(this.#stream.isUnserved ? unserved() : lost(code))
   }
 
   #read(): void {
@@ -249,16 +249,22 @@ function unreadable({ code, message }: RpcError): RpcError {
   return new RpcError(code, `the response cannot be read: ${message}`)
 }
 
-/** Maps HTTP/2 reset codes to gRPC's statuses. None shows whether the request was executed. */
+function unserved(): RpcError {
+  return new RpcError(Code.UNAVAILABLE, 'Stream refused by server', {}, 'refused')
+}
+
+/**
+ * Maps HTTP/2 reset codes to gRPC's statuses. None shows whether the request was executed: HAProxy
+ * sends even REFUSED_STREAM for a request that it has forwarded, if the server then crashes.
+ */
 const OF_RESETS: ReadonlyMap<ErrorCode | null, Code> = new Map([
   [null, Code.UNAVAILABLE],
+  [Errors.REFUSED_STREAM, Code.UNAVAILABLE],
   [Errors.CANCEL, Code.CANCELLED],
   [Errors.ENHANCE_YOUR_CALM, Code.RESOURCE_EXHAUSTED],
 ])
 
 function lost(code: ErrorCode | null): RpcError {
-  if (code === Errors.REFUSED_STREAM)
-    return new RpcError(Code.UNAVAILABLE, 'Stream refused by server', {}, 'refused')
   const text = code === null ? 'the connection was lost' : `the stream was reset with code ${code}`
   return new RpcError(OF_RESETS.get(code) ?? Code.INTERNAL, text)
 }

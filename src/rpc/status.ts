@@ -28,8 +28,7 @@ export type Trailers = Readonly<Record<string, string>>
 
 /**
  * Why no server has processed a request. `unsent`: there was no connection, or the server does not
- * speak gRPC. `refused`: the server closed the stream unread, with REFUSED_STREAM or a GOAWAY for
- * an earlier stream.
+ * speak gRPC. `refused`: the server closed the stream unread, with a GOAWAY for an earlier stream.
  */
 export type Undelivered = 'unsent' | 'refused'
 
@@ -75,7 +74,7 @@ export function isGoClient(userAgent = ''): boolean {
  */
 export function isResent({ code }: RpcError, path = '', userAgent = ''): boolean {
   if (code !== Code.DEADLINE_EXCEEDED && code !== Code.CANCELLED) return false
-  return isGoClient(userAgent) && path.startsWith('/etcdserverpb.')
+  return isGoClient(userAgent) && !path.startsWith('/quorate.')
 }
 
 export const TIMED_OUT = 'etcdserver: request timed out'

@@ -77,6 +77,8 @@ export class Stream implements ReceiveWindow {
   isLocalDone = false
 
   isClosed = false
+  /** Client: a GOAWAY has excluded this stream, so the server has not processed it. */
+  isUnserved = false
   isQueued = false
   next: Stream | null = null
 

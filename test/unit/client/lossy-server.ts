@@ -69,7 +69,7 @@ const { UNAVAILABLE, UNKNOWN, RESOURCE_EXHAUSTED } = Code
 const LOSSES: Readonly<Record<string, Fate['answer']>> = {
   'is never sent': () => {},
   ...Object.fromEntries(
-    [0, 1, 2, 3, 5, 6, 8, 9, 10, 11, 12, 13].map((code) => [
+    [0, 1, 2, 3, 5, 6, 7, 8, 9, 10, 11, 12, 13].map((code) => [
       `is a RST_STREAM with code ${code}`,
       ({ socket, stream }: Asked) => socket.write(reset(stream, code)),
     ]),
@@ -131,7 +131,6 @@ const before = (stream: number): number => Math.max(0, stream - 2)
 
 /** Ways to reject a request without executing it. */
 const REFUSALS: Readonly<Record<string, Fate['answer']>> = {
-  REFUSED_STREAM: ({ socket, stream }) => socket.write(reset(stream, 7)),
   'a GOAWAY that ends before it': ({ socket, stream }) => socket.write(goaway(before(stream), 0)),
   'a GOAWAY in two steps': ({ socket, stream }) => {
     socket.write(goaway(0x7fff_ffff, 0))

@@ -85,13 +85,16 @@ test("queues calls above the server's limit, and all are answered", async () => 
   expect(most).toBeLessThanOrEqual(3)
 })
 
+test("a new connection's first calls respect the server's limit, since a refusal proves nothing", async () => {
+  const slow = (stream) => setImmediate(() => answer(stream, message('x')))
+  const channel = await served(slow, { maxConcurrentStreams: 3 })
+  const answers = await Promise.all(Array.from({ length: 200 }, () => channel.unary(echo, '')))
+  expect(answers).toEqual(Array(200).fill('x'))
+})
+
 describe('a failed call reports whether the server may have processed it', () => {
   test.each<[string, (stream: ServerHttp2Stream) => void, Partial<RpcError>]>([
-    [
-      'REFUSED_STREAM',
-      (stream) => stream.close(7),
-      { code: Code.UNAVAILABLE, undelivered: 'refused' },
-    ],
+    ['REFUSED_STREAM', (stream) => stream.close(7), { code: Code.UNAVAILABLE }],
     ['another reset', (stream) => stream.close(11), { code: Code.RESOURCE_EXHAUSTED }],
     ['a lost connection', (stream) => stream.session?.destroy(), { code: Code.UNAVAILABLE }],
     [

@@ -78,7 +78,12 @@ it('does not start a call whose deadline has passed before its timer fires', asy
 it.for([
   ["etcd's Go client", put, GO, '14 etcdserver: request timed out'],
   ['another client', put, {}, '4 Deadline exceeded'],
-  ['a Go client of another API', echo, GO, '4 Deadline exceeded'],
+  [
+    "a Go client of Quorate's API",
+    { ...echo, path: '/quorate.v1.Quorate/Query' },
+    GO,
+    '4 Deadline exceeded',
+  ],
 ])('ends a started call of %s at its deadline', async ([, method, agent, expected]) => {
   // The server's clock stands still until the handler runs, so that the call starts in time.
   const now = vi.spyOn(performance, 'now').mockReturnValue(performance.now())
