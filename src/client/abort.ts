@@ -24,6 +24,33 @@ function callBack(this: AbortSignal): void {
   for (const callback of [...(CALLBACKS.get(this) ?? [])].reverse()) callback()
 }
 
+export interface CombinedSignal {
+  readonly signal: AbortSignal
+  /** Stops following the sources, so that they no longer keep the signal's listeners in memory. */
+  detach(): void
+}
+
+/**
+ * Returns a signal that aborts with the first of its sources, until `detach` is called. It replaces
+ * `AbortSignal.any`, whose signal Node never frees while it has a listener.
+ */
+export function anySignal(first: AbortSignal | undefined, second: AbortSignal): CombinedSignal {
+  if (first == null) return { signal: second, detach: () => {} }
+  const aborted = [first, second].find((source) => source.aborted)
+  if (aborted !== undefined) return { signal: aborted, detach: () => {} }
+  const controller = new AbortController()
+  const forgets = [first, second].map((source) =>
+    onAbort(source, () => {
+      detach()
+      controller.abort(source.reason)
+    }),
+  )
+  const detach = (): void => {
+    for (const forget of forgets.splice(0)) forget()
+  }
+  return { signal: controller.signal, detach }
+}
+
 /** Rejects with the signal's reason as soon as it is aborted. `run` has to stop its own work. */
 export function abortable<T>(signal: AbortSignal | undefined, run: () => Promise<T>): Promise<T> {
   if (signal == null) return run()

@@ -1,5 +1,6 @@
 import { getEventListeners } from 'node:events'
 import { describe, expect, it } from 'vitest'
+import { anySignal } from '../../../src/client/abort.js'
 import { Client, EtcdClient } from '../../../src/client/index.js'
 import { clientsOf, closing, etcdClients, KINDS, PATIENT } from './both.js'
 import { FakeCluster } from './fake-cluster.js'
@@ -100,4 +101,32 @@ it('a lock is released even with a signal that is aborted already', async () => 
   const lock = await client.lock('l', { ttl: 600 })
   await expect(lock.release({ signal: AbortSignal.abort(reason) })).rejects.toBe(reason)
   await expect.poll(() => client.get(lock.key)).toBe(null)
+})
+
+describe('a combined signal', () => {
+  const combined = () => {
+    const sources = [new AbortController(), new AbortController()] as const
+    const listeners = () => sources.flatMap(({ signal }) => getEventListeners(signal, 'abort'))
+    return { sources, listeners, ...anySignal(sources[0].signal, sources[1].signal) }
+  }
+
+  it.each([0, 1] as const)('aborts with source %i, and then leaves the other', (at) => {
+    const { sources, signal, listeners } = combined()
+    sources[at].abort(reason)
+    expect([signal.reason, listeners()]).toEqual([reason, []])
+  })
+
+  it('is aborted at once if a source already is', () => {
+    const [open, aborted] = [new AbortController().signal, AbortSignal.abort(reason)]
+    expect(anySignal(open, aborted).signal.reason).toBe(reason)
+    expect(anySignal(aborted, open).signal.reason).toBe(reason)
+  })
+
+  it('leaves its sources when it is detached', () => {
+    const { sources, signal, listeners, detach } = combined()
+    detach()
+    expect(listeners()).toEqual([])
+    sources[0].abort()
+    expect(signal.aborted).toBe(false)
+  })
 })
