@@ -1,6 +1,7 @@
 /** `lock` and `elect`: hold a lock or leadership until a signal arrives or a command exits. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { anySignal } from '../../client/abort.js'
 import type { EtcdClient } from '../../client/etcd/client.js'
 import { CliError, EXIT } from '../errors.js'
 import { rangeLines } from '../format/etcd/fields.js'
@@ -94,7 +95,7 @@ async function printKey(
 
 /** Throws if the lock or leadership is lost before the user stops the command. */
 async function untilStopped(stop: AbortSignal, lost: AbortSignal, what: string): Promise<void> {
-  if (!stop.aborted && !lost.aborted) await once(AbortSignal.any([stop, lost]), 'abort')
+  if (!stop.aborted && !lost.aborted) await once(anySignal(stop, lost).signal, 'abort')
   if (lost.aborted)
     throw new CliError(EXIT.unavailable, `the ${what} is lost: its lease has expired`)
 }
@@ -106,7 +107,7 @@ async function runUnder(
   env: Readonly<Record<string, string>>,
 ): Promise<number> {
   const child = spawn(program, args, { stdio: 'inherit', env: { ...process.env, ...env } })
-  const over = AbortSignal.any([lost, stop])
+  const { signal: over, detach } = anySignal(lost, stop)
   const end = () => child.kill('SIGTERM')
   over.addEventListener('abort', end)
   try {
@@ -118,7 +119,7 @@ async function runUnder(
     if (error instanceof CliError) throw error
     throw new CliError(NO_SUCH_COMMAND, `${program} cannot be run: ${String(error)}`)
   } finally {
-    over.removeEventListener('abort', end)
+    detach()
   }
 }
 

@@ -4,7 +4,7 @@
  */
 
 import type { KeyValue } from '../../gen/etcd/api/mvccpb/kv.js'
-import { abortable } from '../abort.js'
+import { abortable, anySignal } from '../abort.js'
 import type { CallTimeout } from '../client.js'
 import { ClientError, CompactedError } from '../errors.js'
 import { checkOptions } from '../known-options.js'
@@ -89,12 +89,12 @@ export class Election {
   ): Promise<T> {
     checkOptions('run', options, 'hold')
     const leadership = await this.campaign(value, options)
-    const { lost } = leadership
-    const signal = options.signal === undefined ? lost : AbortSignal.any([options.signal, lost])
+    const { signal, detach } = anySignal(options.signal, leadership.lost)
     try {
       return await work({ signal, leadership })
     } finally {
       await leadership.resign().catch(() => {})
+      detach()
     }
   }
 

@@ -1,6 +1,6 @@
 /** Takes and releases locks. */
 
-import { abortable, onAbort, throwIfAborted } from '../abort.js'
+import { abortable, anySignal, onAbort, throwIfAborted } from '../abort.js'
 import { invalid } from '../arguments.js'
 import type { CallTimeout } from '../client.js'
 import { checkOptions } from '../known-options.js'
@@ -96,8 +96,8 @@ async function enter(
       turn.end()
     }
   }
+  const { signal: waiting, detach } = anySignal(signal, lease.lost)
   try {
-    const waiting = signal === undefined ? lease.lost : AbortSignal.any([signal, lease.lost])
     if (given !== undefined) turn = await given.turns.take(name, waiting)
     const ticket = given === undefined ? null : await takeTicket(calls, { name, lease }, waiting)
     line = { name, lease, value, ticket }
@@ -113,6 +113,8 @@ async function enter(
     if (given === undefined) lease.release()
     await giveBack().catch(() => {})
     throw error
+  } finally {
+    detach()
   }
 }
 
@@ -140,11 +142,12 @@ function watched(calls: Calls, held: HeldLock, ownsLease: boolean): HeldLock {
     watching.abort('stopped')
   }
   const forget = onAbort(released, stop)
+  const { signal: lost, detach } = anySignal(lease.lost, deleted.signal)
   const giveBack = (): Promise<void> => {
     stop()
-    return held.giveBack()
+    return held.giveBack().finally(detach)
   }
-  return { place, lease, giveBack, lost: AbortSignal.any([lease.lost, deleted.signal]) }
+  return { place, lease, giveBack, lost }
 }
 
 /**

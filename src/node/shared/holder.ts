@@ -1,7 +1,7 @@
 /** Runs the node in the process that holds the lock of a shared directory. */
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import { abortable } from '../../client/abort.js'
+import { abortable, anySignal } from '../../client/abort.js'
 import { unrefNetwork } from '../../client/unref-network.js'
 import { dataRefused, type NodeError } from '../../replica/errors.js'
 import { SharedPort } from '../../rpc/port.js'
@@ -59,22 +59,25 @@ export async function runAsLockHolder(
     lock.isInPlace ? error : directoryRemovedError(lock.path)
   const kept = isSole(options) ? { keepEntries: LONE_KEEP_ENTRIES } : {}
   const limits = { segmentBytes: SEGMENT_BYTES, ...kept, ...options.limits }
+  const starting = anySignal(options.signal, signal)
   const node = await startEmbeddedNode(
     { ...options, limits },
     {
       config: { isStrict: true, checkpointBytes: CHECKPOINT_BYTES, ...borrowed },
       host: hostWith(lock, () => requireInPlace()),
-      signal: options.signal === undefined ? signal : AbortSignal.any([signal, options.signal]),
+      signal: starting.signal,
       onWaiting: (why) => {
         waitsFor(`${starts}, which is ${why}`)
         lock.publish({ ...mark, obstacle: WAITING_PREFIX + why })
       },
     },
   ).catch(async (error: unknown) => {
+    starting.detach()
     const cause = causeOf(error)
     await lock.release()
     throw cause
   })
+  starting.detach()
   // Stop the node if its directory is removed. Open files would still accept writes, which a
   // restart would not find.
   requireInPlace = () => void (lock.isInPlace || node.life.fail(directoryRemovedError(lock.path)))

@@ -1,4 +1,7 @@
-import { once } from 'node:events'
+import { getEventListeners, once } from 'node:events'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
 import { expect, it, vi } from 'vitest'
 import type { Calls } from '../../../src/client/etcd/calls.js'
 import type { Lease } from '../../../src/client/etcd/lease.js'
@@ -86,3 +89,34 @@ it('a release, a revocation or a compaction does not abort `lost`', async () => 
   await lose(locks[2]!)
   expect(locks.map(({ lost }) => lost.aborted)).toEqual([true, false, true, false, false])
 })
+
+it.each(['its own lease', 'a shared lease'])(
+  'a listener of a lock or an election with %s is freed after the release',
+  { tags: 'slow' },
+  async (kind) => {
+    setFlagsFromString('--expose-gc')
+    const collect: () => void = runInNewContext('gc')
+    const client = (await etcdClients())()
+    const lasting = new AbortController()
+    const lease = kind === 'a shared lease' ? { lease: await client.lease(600) } : {}
+    const options = { signal: lasting.signal, ...lease }
+    const listeners: WeakRef<object>[] = []
+    const listenTo = (signal: AbortSignal): void => {
+      const listener = () => {}
+      signal.addEventListener('abort', listener)
+      listeners.push(new WeakRef(listener))
+    }
+    const work = async (): Promise<void> => {
+      const lock = await client.lock('l', options)
+      listenTo(lock.lost)
+      await lock.release()
+      await client.election('e').run('', async ({ signal }) => listenTo(signal), options)
+    }
+    for (let i = 0; i < 10; i++) await work()
+    await nextTurn()
+    collect()
+    // The engine may still refer to the last round's signals.
+    expect(listeners.slice(0, -2).filter((one) => one.deref() !== undefined)).toEqual([])
+    expect(getEventListeners(lasting.signal, 'abort')).toEqual([])
+  },
+)
