@@ -52,6 +52,8 @@ const NOT_TAKEN_UP: readonly (readonly [Meaning, RegExp])[] = [
   // to read does not match, because that request may have been executed.
   ['Rejected', /^RESOURCE_EXHAUSTED: grpc: received message larger than max/],
   ['Rejected', /^RESOURCE_EXHAUSTED: quorate: the answer would be larger than/],
+  // A proxy's body limit. The member has at most an incomplete request, which it cannot execute.
+  ['Rejected', /^UNKNOWN: Received HTTP status code 413$/],
   // etcd sends these password errors with the code UNKNOWN.
   ['Rejected', /^UNKNOWN: bcrypt: password length exceeds/],
   ['Rejected', /^UNKNOWN: auth: authentication failed/],

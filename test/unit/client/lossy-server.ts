@@ -55,7 +55,7 @@ export function status(code: number, text: string, more: Readonly<Record<string,
   }
 }
 
-function http(code: number) {
+export function http(code: number) {
   return ({ socket, stream }: Asked): void => {
     socket.write(trailers(stream, { ':status': String(code) }))
   }

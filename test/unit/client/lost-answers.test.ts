@@ -11,7 +11,7 @@ import { SessionMachine } from '../../../src/machine/machine.js'
 import { Code } from '../../../src/rpc/status.js'
 import { toRequest } from '../../../src/server/commands.js'
 import { runHere } from '../cli/run.js'
-import { type Fate, LOST, LossyServer, REFUSED, SERVED, status } from './lossy-server.js'
+import { type Fate, http, LOST, LossyServer, REFUSED, SERVED, status } from './lossy-server.js'
 
 describe('an EtcdClient', () => {
   /** Number of writes by key. */
@@ -64,6 +64,15 @@ describe('an EtcdClient', () => {
     const error = await one.userAdd('ann', 'password').catch(Object)
     expect(error).toMatchObject({ kind: 'InvalidRequest', mayHaveEffect: false })
     expect(exitCodeOf(error)).toBe(exitCode)
+  })
+
+  it("takes a proxy's status 413 for a rejection, and names it", async () => {
+    first.fates.push({ executes: false, answer: http(413) })
+    expect(await one.put('large', '').catch(Object)).toMatchObject({
+      kind: 'InvalidRequest',
+      mayHaveEffect: false,
+      message: expect.stringContaining('413'),
+    })
   })
 
   it.each(REFUSED)('repeats a write that was rejected by %s', async (how, fate) => {
