@@ -70,8 +70,8 @@ export const BUGS: Bugs = {
   },
   'watch-heartbeat-only-progress': {
     file: 'client/etcd/watch-stream.ts',
-    find: 'this.#ordersProgress === true && this.#awaitedProgress === null',
-    replace: 'this.#ordersProgress === true',
+    find: 'isIdentified && this.#awaitedProgress === null',
+    replace: 'isIdentified',
     why: 'A healthy stream is reopened whenever its server withholds progress.',
     caughtBy: { test: { file: 'client/watch-stream.test.ts', title: 'keeps a stream to quorate' } },
   },

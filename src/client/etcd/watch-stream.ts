@@ -243,11 +243,13 @@ export class WatchStream {
       this.#calls.channels.outages.redial(this.#channel)
       return this.abort('no response to the heartbeat')
     }
-    // Prefer a progress request as the heartbeat, since a create request costs a PBFT gateway a
-    // read. Fall back to a create request if progress is overdue: Quorate withholds it while a
-    // watch is behind or starts in the future.
-    const isProgressEnough = this.#ordersProgress === true && this.#awaitedProgress === null
-    if (this.#ordersProgress === true) this.#requestProgress()
+    // Prefer a progress request as the heartbeat. A create request costs a PBFT gateway a read, and
+    // makes etcd log warnings once the stream's token has expired. Fall back to it if progress is
+    // overdue: servers withhold that while a watch is behind or starts in the future. etcd's gRPC
+    // proxy is never identified, and gets no progress request, which would crash its version 3.4.
+    const isIdentified = this.#ordersProgress !== null
+    const isProgressEnough = isIdentified && this.#awaitedProgress === null
+    if (isIdentified) this.#requestProgress()
     if (isProgressEnough || this.#unconfirmed.length > 0) return
     const identifies = this.#ordersProgress === null && this.#confirmsInOrder === true
     this.#unconfirmed.push({ watch: null, id: null, progressRequests: 0 })
@@ -325,6 +327,7 @@ export class WatchStream {
     const request = this.#awaitedProgress
     if (request === null || header === undefined || canceled) return
     this.#awaitedProgress = null
+    if (this.#ordersProgress !== true) return
     for (const { watch, progressRequests } of this.#byId.values())
       if (progressRequests < request) watch?.onProgress(header.revision)
   }

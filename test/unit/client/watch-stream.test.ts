@@ -177,6 +177,30 @@ describe('the heartbeat', () => {
   })
 })
 
+describe('the heartbeat at etcd', () => {
+  it('needs no create request, which etcd logs if the token has expired', async () => {
+    const { client, streams, last } = scripted()
+    client.watch('a')
+    last().confirm(1, 'etcd')
+    await elapse(HEARTBEAT_MS)
+    last().confirm(1, 'etcd')
+    for (let beat = 0; beat < 5; beat++, await elapse(HEARTBEAT_MS))
+      last().respond(90, { watchId: -1 })
+    expect([streams.length, last().creates]).toEqual([1, []])
+    last().respond(90, { watchId: -1 })
+    expect(await resumedAt(last)).toEqual({ a: 2 })
+  })
+
+  it('sends no progress request to its gRPC proxy', async () => {
+    const { client, streams, last } = scripted()
+    client.watch('a')
+    last().creates.shift()
+    last().respond(1, { created: true, watchId: 0 })
+    for (let beat = 0; beat < 5; beat++, await elapse(HEARTBEAT_MS)) last().confirm(1, 'etcd')
+    expect([streams.length, last().progressRequests]).toEqual([1, 0])
+  })
+})
+
 describe('progress', () => {
   it('moves only watches that were confirmed before its request and have no fragment', async () => {
     const { client, last } = scripted()
