@@ -38,7 +38,9 @@ export class Attempts {
         stream = new CommandStream(channel)
         this.#streams.set(to, stream)
       }
+      const sentAt = this.channels.outages.requested(channel)
       const onVerdict: Settle = (verdict) => {
+        if (verdict.type === 'Answer') this.channels.outages.served(channel, sentAt)
         if (this.channels.outages.note(channel, verdict)) this.#closeStream(to)
         settle(verdict)
       }
@@ -57,7 +59,7 @@ export class Attempts {
       },
     }
     const channel = this.channels.to(to)
-    this.channels.call(channel, SUBMIT_COMMAND, message, options).then(
+    this.channels.call(channel, SUBMIT_COMMAND, message, options, true).then(
       ({ answer }) => settle({ type: 'Answer', bytes: answer }),
       (error: unknown) => settle(verdictOfError(asRpcError(error))),
     )
@@ -70,7 +72,7 @@ export class Attempts {
       consistency: Consistency.LINEARIZABLE,
       keyValue: keyValueFlagOf(query),
     }
-    this.channels.call(channel, QUERY, request, options).then(
+    this.channels.call(channel, QUERY, request, options, true).then(
       ({ answer }) => settle({ type: 'Answer', bytes: answer }),
       (error: unknown) => settle(verdictOfError(asRpcError(error))),
     )

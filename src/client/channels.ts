@@ -65,18 +65,25 @@ export class Channels {
 
   /**
    * Makes a unary call. It waits at most the dial timeout for a connection; once connected, the
-   * call gets the rest of its own timeout. Rejects with RpcError.
+   * call gets the rest of its own timeout. Rejects with RpcError. If `needsLeader` is true, a response
+   * proves that the endpoint can serve.
    */
   async call<Req, Res>(
     channel: Channel,
     method: UnaryMethod<Req, Res>,
     request: Req,
     options: CallOptions & { readonly timeoutMs: number },
+    needsLeader = false,
   ): Promise<Res> {
     try {
-      if (channel.state === 'ready') return await channel.unary(method, request, options)
-      const timeoutMs = await this.#connect(channel, options.timeoutMs)
-      return await channel.unary(method, request, { ...options, timeoutMs })
+      const sent =
+        channel.state === 'ready'
+          ? options
+          : { ...options, timeoutMs: await this.#connect(channel, options.timeoutMs) }
+      const sentAt = needsLeader ? this.outages.requested(channel) : null
+      const response = await channel.unary(method, request, sent)
+      if (sentAt !== null) this.outages.served(channel, sentAt)
+      return response
     } catch (error) {
       if (error instanceof RpcError) this.outages.note(channel, verdictOfError(error))
       throw error

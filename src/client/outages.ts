@@ -18,12 +18,26 @@ const REDIAL_MS_MAX = 3_000
 const OUTAGE_GAP_MS = 5_000
 /** The interval of probes to an endpoint that is tried last, while the client makes calls. */
 const PROBE_INTERVAL_MS = 2_000
+/** A connection that receives bytes is redialled once requests that need the leader wait this long. */
+const UNSERVED_MS = 3_000
+/** The pause after the first such redial, and after later ones: the cause may be an overload. */
+const UNSERVED_PAUSE_MS = { first: 9_000, later: 30_000 } as const
+/** The cap on the time that a member gets to respond after it has proved to be merely slow. */
+const SLOW_MS_MAX = 10_000
 const NEVER = Number.NEGATIVE_INFINITY
 
 class Outage {
   since = NEVER
   failedAt = NEVER
   redialledAt = NEVER
+  /** When the latest request that needs the leader was sent. */
+  requestedAt = NEVER
+  /** When the first such request was sent since one last succeeded. Null if none was sent. */
+  unservedSince: number | null = null
+  /** Until this time, only a quiet connection is redialled after a timeout. */
+  pausedUntil = NEVER
+  /** How long requests may go unserved without any redial, because the member is slow. */
+  slowMs = 0
   /** When the next probe is due. Null unless the endpoint is tried last. */
   probeAt: number | null = null
 }
@@ -58,10 +72,42 @@ export class Outages {
     return true
   }
 
-  /** Replaces the connection, unless it has recently received a byte. Returns whether it did. */
+  /** Records that a request which needs the leader is sent now. Returns the time. */
+  requested(channel: Channel): number {
+    const [outage, now] = [this.#outageOf(channel), performance.now()]
+    if (outage.unservedSince === null || now - outage.requestedAt > UNSERVED_PAUSE_MS.later)
+      outage.unservedSince = now
+    outage.requestedAt = now
+    return now
+  }
+
+  /** Records that a request which needs the leader has succeeded. */
+  served(channel: Channel, sentAt: number): void {
+    const outage = this.#outageOf(channel)
+    outage.unservedSince = null
+    // A response on a replaced connection shows that the redial was needless. Allow for that
+    // latency until responses are fast again, or each slow call would cause a redial.
+    if (sentAt < outage.redialledAt || outage.slowMs >= REDIAL_MS_MIN)
+      outage.slowMs = Math.min(2 * (performance.now() - sentAt), SLOW_MS_MAX)
+  }
+
+  /**
+   * Handles a timeout. Replaces the connection if it receives no byte, or no response that needs the
+   * leader. Returns whether it did. Received bytes alone prove no service:
+   * 1. A member hears the leader, but cannot send to it. The balancer drops that member.
+   * 2. The member still delivers watch events, and responds to pings and serializable reads.
+   * 3. Every write on the connection times out.
+   */
   redialIfQuiet(channel: Channel): boolean {
-    const now = performance.now()
-    return now - (channel.heardAt ?? now) >= REDIAL_MS_MIN && this.redial(channel)
+    const [outage, now] = [this.#outageOf(channel), performance.now()]
+    const { unservedSince, redialledAt, pausedUntil } = outage
+    if (unservedSince !== null && now - unservedSince < outage.slowMs) return false
+    if (now - (channel.heardAt ?? now) >= REDIAL_MS_MIN) return this.redial(channel)
+    const unservedMs = now - Math.max(unservedSince ?? now, redialledAt)
+    if (unservedMs < UNSERVED_MS || now < pausedUntil || !this.redial(channel)) return false
+    const { first, later } = UNSERVED_PAUSE_MS
+    outage.pausedUntil = now + (now - pausedUntil > later ? first : later)
+    return true
   }
 
   /** Whether the endpoint is tried last. This lasts until it responds to a probe. */

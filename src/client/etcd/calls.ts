@@ -26,7 +26,20 @@ import { KeyPrefix } from '../key-prefix.js'
 import { failureOf, runWithRetries } from '../retry.js'
 import { verdictOfError } from '../verdict.js'
 import { Login, type LoginMember } from './login.js'
-import { AUTHENTICATE, DEFRAGMENT, HASH_KV, MEMBER_LIST, REPORT_BACKUP, STATUS } from './methods.js'
+import {
+  AUTHENTICATE,
+  DEFRAGMENT,
+  DELETE_RANGE,
+  HASH_KV,
+  LEASE_GRANT,
+  LEASE_REVOKE,
+  MEMBER_LIST,
+  PUT,
+  RANGE,
+  REPORT_BACKUP,
+  STATUS,
+  TXN,
+} from './methods.js'
 import type { EtcdClientOptions, EtcdSettings } from './options.js'
 import { type MethodPrefixer, prefixedMethods } from './prefixed-methods.js'
 import { isLearnerRejection, RejectionWarning } from './refusals.js'
@@ -36,6 +49,11 @@ import { WatchPool } from './watch-pool.js'
 /** The methods that a member serves without a leader, which is when operators need them most. */
 const LOCAL_PATHS: readonly string[] = [STATUS, HASH_KV, DEFRAGMENT, REPORT_BACKUP].map(
   ({ path }) => path,
+)
+
+/** The common methods that no member can serve without the leader, unless they are serializable. */
+const LEADER_PATHS: ReadonlySet<string> = new Set(
+  [RANGE, PUT, DELETE_RANGE, TXN, LEASE_GRANT, LEASE_REVOKE].map(({ path }) => path),
 )
 
 export interface Call {
@@ -334,10 +352,12 @@ export class Calls {
     { observer, answerBytesMax }: CallOptions = {},
   ): Promise<Res> {
     const options = { timeoutMs, metadata: withoutToken, observer, answerBytesMax }
-    if (this.#login === null) return this.#channels.call(channel, method, request, options)
+    const needsLeader = withoutToken === METADATA && LEADER_PATHS.has(method.path)
+    if (this.#login === null)
+      return this.#channels.call(channel, method, request, options, needsLeader)
     return this.#login.call(this.#loginAt(channel, timeoutMs), (token) => {
       const metadata = withToken(withoutToken, token)
-      return this.#channels.call(channel, method, request, { ...options, metadata })
+      return this.#channels.call(channel, method, request, { ...options, metadata }, needsLeader)
     })
   }
 
@@ -347,7 +367,7 @@ export class Calls {
       timeoutMs,
       authenticate: async (user, leftMs) => {
         const options = { timeoutMs: Math.max(1, leftMs), metadata: METADATA }
-        return (await this.#channels.call(channel, AUTHENTICATE, { ...user }, options)).token
+        return (await this.#channels.call(channel, AUTHENTICATE, { ...user }, options, true)).token
       },
     }
   }

@@ -3,7 +3,7 @@ import { afterEach, expect, it, vi } from 'vitest'
 import { EtcdClient } from '../../../src/client/index.js'
 import { PROBE } from '../../../src/client/liveness.js'
 import { Code, RpcError } from '../../../src/rpc/status.js'
-import type { Channel } from '../../../src/rpc/types.js'
+import type { CallOptions, Channel } from '../../../src/rpc/types.js'
 
 afterEach(() => void vi.useRealTimers())
 
@@ -29,4 +29,59 @@ it('an unavailable endpoint fails one write, and gets no other until it responds
   isDown = false
   await putFor(6)
   expect(served).toContain('b:1')
+})
+
+/** A client whose one connection receives bytes all the time, as it does with a busy watch. */
+function busy(
+  respond: (request: { serializable?: boolean }, timeoutMs: number) => Promise<unknown>,
+) {
+  vi.useFakeTimers()
+  const redials: number[] = []
+  const startedAt = performance.now()
+  const channel = {
+    endpoint: 'a:1',
+    state: 'ready',
+    get heardAt() {
+      return performance.now()
+    },
+    unary: (_: unknown, request: object, options: CallOptions) =>
+      respond(request, options.timeoutMs!),
+    redial: () => redials.push(Math.floor((performance.now() - startedAt) / 1_000)),
+    close: () => {},
+  }
+  const client = new EtcdClient({ endpoints: ['a:1'], dial: () => channel as unknown as Channel })
+  const repeat = async (everyMs: number, call: () => Promise<unknown>) => {
+    const timer = setInterval(() => call().catch(() => {}), everyMs)
+    await vi.advanceTimersByTimeAsync(100_000)
+    clearInterval(timer)
+    client.close()
+  }
+  return { client, redials, repeat }
+}
+
+const after = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms, { kvs: [] }))
+const expire = (ms: number) =>
+  after(ms).then(() => Promise.reject(new RpcError(Code.DEADLINE_EXCEEDED, 'Deadline exceeded')))
+
+it('a connection that serves only serializable reads is redialled, with backoff', async () => {
+  const { client, redials, repeat } = busy(({ serializable }, ms) =>
+    serializable ? after(1) : expire(ms),
+  )
+  await repeat(100, () =>
+    Promise.all([client.get('k', { serializable: true }), client.put('k', '', { timeoutMs: 500 })]),
+  )
+  expect(redials).toEqual([3, 12, 42, 72])
+})
+
+it('a connection is not redialled while some writes succeed', async () => {
+  let calls = 0
+  const { client, redials, repeat } = busy((_, ms) => (++calls % 10 === 0 ? after(1) : expire(ms)))
+  await repeat(100, () => client.put('k', '', { timeoutMs: 500 }))
+  expect(redials).toEqual([])
+})
+
+it('a member that responds to every read late is redialled only once', async () => {
+  const { client, redials, repeat } = busy(() => after(4_000))
+  await repeat(9_000, () => client.get('k'))
+  expect(redials).toHaveLength(1)
 })

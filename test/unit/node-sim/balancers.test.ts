@@ -91,6 +91,24 @@ describe('a client behind one address', SLOW, () => {
       expect(lock.lost.aborted).toBe(false)
     }))
 
+  it('leaves a member that still delivers events, but cannot send to the others', () =>
+    played({}, async (scene) => {
+      const { follower, leader } = scene
+      const services = [balancer(scene, follower), balancer(scene, follower)] as const
+      const [holder, writer] = services.map(({ options }) => new EtcdClient(options))
+      await Promise.all([holder!, writer!].map((client) => client.watch('prices').created))
+      const lock = await holder!.lock('job', { ttl: 15 })
+      const other = new EtcdClient({ ...scene.options(), endpoints: [leader.endpoint] })
+      const prices = setInterval(() => other.put('prices', '').catch(() => {}), 300)
+      const { communicator, members } = follower.node!
+      communicator.setPartition(members.list.map(({ id }) => id))
+      for (const service of services) service.target = leader
+      expect(await timed(untilItWorks(() => writer!.put('key', '')))).toBeLessThan(11_000)
+      await sleep(20_000)
+      clearInterval(prices)
+      expect(lock.lost.aborted).toBe(false)
+    }))
+
   it('keeps its connection through an election, and redials slowly in an outage', () =>
     played({}, async (scene) => {
       const service = balancer(scene, scene.follower)
