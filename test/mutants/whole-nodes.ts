@@ -150,7 +150,7 @@ export const BUGS: Bugs = {
   },
   'node-late-login-counts-as-rejected': {
     file: 'client/etcd/login.ts',
-    find: '!TRANSIENT.includes(error.code) &&',
+    find: "verdictOfError(error).type === 'Rejected' &&",
     replace: 'error.code !== Code.UNAVAILABLE &&',
     why: "A login that times out counts as a wrong password, and the client's watches end for good.",
     caughtBy: {

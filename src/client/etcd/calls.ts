@@ -23,6 +23,7 @@ import { EndpointSync } from '../endpoint-sync.js'
 import { endpointOf } from '../endpoints.js'
 import { asReadError, ClientError } from '../errors.js'
 import { KeyPrefix } from '../key-prefix.js'
+import { UNRESPONSIVE_REASON } from '../liveness.js'
 import { failureOf, runWithRetries } from '../retry.js'
 import { verdictOfError } from '../verdict.js'
 import { Login, type LoginMember } from './login.js'
@@ -135,6 +136,14 @@ export class Calls {
     return this.#login?.token ?? null
   }
 
+  /**
+   * Whether a new stream has to wait for a login. Without a token, a member would take the name in
+   * the client's or a proxy's certificate for the user.
+   */
+  get needsLogin(): boolean {
+    return this.#login?.isNeeded === true
+  }
+
   /** Makes a unary call with retries. Throws ClientError, or the reason of `signal`. */
   unary<Req, Res>(method: UnaryMethod<Req, Res>, request: Req, call: Call): Promise<Res> {
     const signal = call.finishesAttempt === true ? undefined : call.signal
@@ -230,8 +239,13 @@ export class Calls {
 
   /** Opens a stream to the next endpoint and sends `first`. Throws ClientError. */
   stream<Req, Res>(method: StreamMethod<Req, Res>, first: Req, options?: CallOptions) {
+    return this.streamAt(this.nextEndpoint(), method, first, options)
+  }
+
+  /** Returns the next endpoint in turn. Throws ClientError if the client is closed. */
+  nextEndpoint(): string {
     this.#throwIfClosed()
-    return this.streamAt(this.#next().endpoint, method, first, options)
+    return this.#next().endpoint
   }
 
   streamAt<Req, Res>(
@@ -255,10 +269,10 @@ export class Calls {
   }
 
   /** Logs the user in at this endpoint if needed, before a stream is opened. Throws ClientError. */
-  async loggedIn(endpoint: string): Promise<void> {
+  async loggedIn(endpoint: string, timeoutMs?: number): Promise<void> {
     const channel = this.#channels.to(endpoint)
     try {
-      await this.#login?.call(this.#loginAt(channel), () => Promise.resolve())
+      await this.#login?.call(this.#loginAt(channel, timeoutMs), () => Promise.resolve())
     } catch (thrown) {
       throw failureOf(asRpcError(thrown), endpoint).error
     }
@@ -271,9 +285,24 @@ export class Calls {
     return this.#login?.renew(reason, this.#loginAt(this.#next())) ?? false
   }
 
-  /** Replaces the outdated login token, unless that is already done. Requires the `user` option. */
+  /**
+   * Replaces the outdated login token, unless that is already done. Requires the `user` option.
+   * Rejects with RpcError, also as soon as the member is found unresponsive.
+   */
   async replaceToken(outdated: string | null): Promise<void> {
-    await present(this.#login, 'the login').replace(outdated, this.#loginAt(this.#next()))
+    const [login, channel] = [present(this.#login, 'the login'), this.#next()]
+    await new Promise<void>((resolve, reject) => {
+      const onSilent = (): void => reject(new RpcError(Code.UNAVAILABLE, UNRESPONSIVE_REASON))
+      const stopWaiting = this.#channels.wait(channel.endpoint, { onSilent })
+      const onFailure = (error: unknown): void => {
+        if (asRpcError(error).code === Code.DEADLINE_EXCEEDED) this.wasSilent(channel.endpoint)
+        reject(error)
+      }
+      void login
+        .replace(outdated, this.#loginAt(channel))
+        .then(resolve, onFailure)
+        .finally(stopWaiting)
+    })
   }
 
   /** Marks an endpoint as slow after a timeout. The name stays because released types expose it. */

@@ -282,31 +282,53 @@ interface Renewal {
   readonly at?: { readonly endpoint: string; readonly observer: CallObserver }
 }
 
-/** Sends one keep-alive request on a new stream, without retries. */
-function keepAlive(
+/** Sends one keep-alive request, after a login if that is needed, without retries. */
+async function keepAlive(
   calls: Calls,
   id: string,
   { timeoutMs, silentMs, onSilent, at }: Renewal,
 ): Promise<KeepAliveResult> {
+  const endpoint = at?.endpoint ?? calls.nextEndpoint()
+  const stopWaiting = onSilent && calls.channels.wait(endpoint, { onSilent })
+  const silent = setTimeout(() => calls.wasSilent(endpoint), silentMs)
+  const endsAt = performance.now() + timeoutMs
+  let loginError: unknown = null
+  try {
+    // Send the request even if the login fails, because etcd renews a lease without a token.
+    if (calls.needsLogin)
+      await calls.loggedIn(endpoint, timeoutMs).catch((error: unknown) => {
+        loginError = error
+      })
+    return await sendKeepAlive(calls, id, { endpoint, observer: at?.observer, endsAt })
+  } catch (error) {
+    throw loginError ?? error
+  } finally {
+    stopWaiting?.()
+    clearTimeout(silent)
+  }
+}
+
+function sendKeepAlive(
+  calls: Calls,
+  id: string,
+  {
+    endpoint,
+    observer,
+    endsAt,
+  }: { endpoint: string; observer?: CallObserver | undefined; endsAt: number },
+): Promise<KeepAliveResult> {
   return new Promise((resolve, reject) => {
     const sentAt = performance.now()
-    const { endpoint, channel, stream } =
-      at === undefined
-        ? calls.stream(LEASE_KEEP_ALIVE, { ID: id })
-        : calls.streamAt(at.endpoint, LEASE_KEEP_ALIVE, { ID: id }, at)
-    const silent = setTimeout(() => calls.wasSilent(endpoint), silentMs)
-    const limit = setTimeout(() => stream.cancel(), timeoutMs)
-    const stopWaiting = onSilent && calls.channels.wait(endpoint, { onSilent })
+    const { channel, stream } = calls.streamAt(endpoint, LEASE_KEEP_ALIVE, { ID: id }, { observer })
+    calls.channels.outages.requested(channel)
+    const limit = setTimeout(() => stream.cancel(), Math.max(1, endsAt - sentAt))
     stream.onMessage((response) => {
-      stopWaiting?.()
-      clearTimeout(silent)
       clearTimeout(limit)
+      calls.channels.outages.served(channel, sentAt)
       resolve({ ttl: response.TTL, sentAt, response })
       stream.end()
     })
     stream.onClose((error) => {
-      stopWaiting?.()
-      clearTimeout(silent)
       clearTimeout(limit)
       if (error !== null) {
         publish('failure', { endpoint, reason: error.message })

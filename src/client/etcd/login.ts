@@ -26,14 +26,6 @@ const { invalidToken, userEmpty, oldRevision, notEnabled } = AUTH_ERRORS
 /** The error texts of an outdated token. etcd's clients match them too, as codes are ambiguous. */
 const OUTDATED = [invalidToken.message, userEmpty.message, oldRevision.message]
 const NOT_ENABLED = notEnabled.message
-/** Failures of a login that say nothing about the user or its password. */
-const TRANSIENT: readonly Code[] = [
-  Code.UNAVAILABLE,
-  Code.DEADLINE_EXCEEDED,
-  Code.CANCELLED,
-  Code.RESOURCE_EXHAUSTED,
-  Code.INTERNAL,
-]
 
 export class Login {
   readonly #user: User
@@ -54,6 +46,11 @@ export class Login {
   /** The cached token, or null. */
   get token(): string | null {
     return this.#token === '' ? null : this.#token
+  }
+
+  /** Whether a call has to wait for a login. */
+  get isNeeded(): boolean {
+    return this.#token === null
   }
 
   /** Calls `send` with a token, or with null if authentication is disabled. */
@@ -133,11 +130,7 @@ export class Login {
 
 /** Whether a login has failed because of the user or its password. */
 export function isLoginRejection(error: RpcError): boolean {
-  // A learner rejects every login, with a code that otherwise means an invalid request.
-  const { type } = verdictOfError(error)
-  const isOfEndpoint =
-    type === 'NotLeader' || type === 'Unreachable' || error.message.includes('HTTP status code 5')
-  return !TRANSIENT.includes(error.code) && !isOfEndpoint && error.message !== NOT_ENABLED
+  return verdictOfError(error).type === 'Rejected' && error.message !== NOT_ENABLED
 }
 
 /** Matches substrings, because a watch's cancel reason embeds the error in other text. */

@@ -52,6 +52,7 @@ export class WatchPool {
       if (isAlike && stream.acceptsWatches && (token ?? stream.token) === stream.token)
         return stream.add(watch)
     }
+    if (this.#calls.needsLogin) return this.#logIn(null, [watch])
     const full = this.#streams.size >= STREAMS_MAX ? [...this.#streams] : []
     const [smallest] = full.sort((a, b) => a.size - b.size)
     const stream = new WatchStream(this.#calls, watch, this.#events)
@@ -91,7 +92,7 @@ export class WatchPool {
 
   #onCancelled(stream: WatchStream, watch: Subscription, reason: string): void {
     // Also take the unsent watches, which would get the same rejection, one per round trip.
-    if (this.#needsLogin(reason)) return this.#logIn(stream, [watch, ...stream.takeUnsent()])
+    if (this.#rejectsToken(reason)) return this.#logIn(stream, [watch, ...stream.takeUnsent()])
     if (reason === FULL) {
       // The member has too many watches. Retry on a new stream, to another member or later.
       stream.acceptsWatches = false
@@ -109,7 +110,7 @@ export class WatchPool {
     const { endpoint } = stream
     publish('failure', { endpoint, reason: cause.message })
     if (isLearnerRejection(cause.message)) this.#calls.refusals.note(endpoint, 'learner')
-    if (this.#needsLogin(cause.message)) return this.#logIn(stream, watches)
+    if (this.#rejectsToken(cause.message)) return this.#logIn(stream, watches)
     const { type, error } = failureOf(cause, endpoint)
     if (type === 'Refused' && (watches.length === 1 || error.kind === 'NotPermitted')) {
       for (const watch of watches) watch.onRejected(error)
@@ -128,12 +129,13 @@ export class WatchPool {
     this.#retry(watches, asReadError(error))
   }
 
-  #needsLogin(reason: string): boolean {
+  #rejectsToken(reason: string): boolean {
     return this.#calls.settings.user !== null && isOutdatedToken(reason)
   }
 
-  #logIn(stream: WatchStream, watches: readonly Subscription[]): void {
-    stream.acceptsWatches = false
+  /** Logs in, and adds the watches again. `stream` is the one whose token was rejected, if any. */
+  #logIn(stream: WatchStream | null, watches: readonly Subscription[]): void {
+    if (stream !== null) stream.acceptsWatches = false
     for (const watch of watches) this.#loggingIn.add(watch)
     if (this.#isLoginPending) return
     this.#isLoginPending = true
@@ -143,8 +145,12 @@ export class WatchPool {
       this.#loggingIn.clear()
       return waiting
     }
-    this.#calls.replaceToken(stream.token).then(
-      () => this.#retry(takeWaiting(), null),
+    this.#calls.replaceToken(stream?.token ?? null).then(
+      () => {
+        // Pause only after a rejection, which may recur. A pause lets later writes overtake a watch.
+        if (stream !== null) return this.#retry(takeWaiting(), null)
+        for (const watch of takeWaiting()) this.add(watch)
+      },
       (error: Error) => {
         if (!(error instanceof RpcError && isLoginRejection(error)))
           return this.#retry(takeWaiting(), new ClientError('Unavailable', error.message))

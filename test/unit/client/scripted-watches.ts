@@ -19,6 +19,7 @@ export class ScriptedStream {
   readonly cancelled: number[] = []
   progressRequests = 0
   isClosed = false
+  ids = { clusterId: '1', memberId: '1' }
   #onMessage = (_: WatchResponse) => {}
   #onClose = (_: RpcError) => {}
 
@@ -28,7 +29,7 @@ export class ScriptedStream {
   ) {}
 
   respond(revision: number, fields: Partial<WatchResponse>): void {
-    const header = { clusterId: '1', memberId: '1', revision, raftTerm: 1 }
+    const header = { ...this.ids, revision, raftTerm: 1 }
     this.#onMessage({ ...EMPTY, header, ...fields })
   }
 
@@ -91,7 +92,13 @@ export class ScriptedStream {
 export function scripted(options: Partial<EtcdClientOptions> = {}) {
   vi.useFakeTimers()
   const streams: ScriptedStream[] = []
-  const server = { logins: 0, redials: 0, rejectsLogins: false }
+  const server = {
+    logins: 0,
+    redials: 0,
+    rejectsLogins: false,
+    /** Replaces the response to a unary call, unless it returns undefined. */
+    respond: (_method: string, _endpoint: string): unknown => undefined,
+  }
   const dial = (endpoint: string) => ({
     endpoint,
     state: 'ready',
@@ -103,7 +110,9 @@ export function scripted(options: Partial<EtcdClientOptions> = {}) {
       streams.push(new ScriptedStream(endpoint, options))
       return streams.at(-1)
     },
-    unary: async () => {
+    unary: async ({ path }: { path: string }) => {
+      const response = server.respond(path.slice(path.lastIndexOf('/') + 1), endpoint)
+      if (response !== undefined) return response
       if (server.rejectsLogins) throw new RpcError(Code.INVALID_ARGUMENT, 'authentication failed')
       return { token: `token ${++server.logins}` }
     },

@@ -1,6 +1,6 @@
 /** The stream that a client's watches share. */
 import { describe, expect, it, vi } from 'vitest'
-import { Code } from '../../../src/rpc/status.js'
+import { Code, RpcError } from '../../../src/rpc/status.js'
 import { elapse, type ScriptedStream, scripted } from './scripted-watches.js'
 
 const HEARTBEAT_MS = 5_000
@@ -265,27 +265,65 @@ describe('a slow consumer', () => {
 describe('with a user', () => {
   async function watchWithNewToken({ client, last }: ReturnType<typeof scripted>, key: string) {
     const watch = client.watch(key)
-    last().reject(EXPIRED)
+    await elapse(0)
+    last()?.reject(EXPIRED)
     await elapse(PAUSE_MS)
-    last().confirm(1)
+    last()?.confirm(1)
     return watch
   }
+
+  it('the first watch opens its stream right after the login', async () => {
+    const { client, streams } = scripted({ user })
+    client.watch('a')
+    await elapse(0)
+    expect(streams.map(({ options }) => options.metadata?.token)).toEqual(['token 1'])
+  })
+
+  it('a renewal of a lease waits for a login, and is sent even if that fails', async () => {
+    const { client, server, streams } = scripted({ user })
+    const tokens = () => streams.map(({ options }) => options.metadata?.token)
+    server.rejectsLogins = true
+    client.keepAliveOnce('1').catch(() => {})
+    await elapse(0)
+    server.rejectsLogins = false
+    client.keepAliveOnce('1').catch(() => {})
+    await elapse(0)
+    expect(tokens()).toEqual([undefined, 'token 1'])
+  })
+
+  it.each([
+    [Code.UNKNOWN, 'etcdserver: too many requests'],
+    [Code.UNKNOWN, 'context deadline exceeded'],
+    [Code.UNAVAILABLE, 'Received HTTP status code 429'],
+  ])('a watch retries a login that fails with code %i and "%s"', async (code, text) => {
+    const { client, server, last } = scripted({ user })
+    const watch = client.watch('a')
+    await elapse(0)
+    server.respond = () => Promise.reject(new RpcError(code, text))
+    last().reject(EXPIRED)
+    await elapse(PAUSE_MS)
+    server.respond = () => undefined
+    await elapse(PAUSE_MS)
+    last().confirm(7)
+    expect(await watch.created).toBe(7)
+  })
 
   it('a watch that needs a new token opens a further stream', async () => {
     const scene = scripted({ user })
     for (const key of 'ab') await watchWithNewToken(scene, key)
     const tokens = scene.open().map(({ options }) => options.metadata?.token)
-    expect(tokens).toEqual(['token 1', 'token 2'])
+    expect(tokens).toEqual(['token 2', 'token 3'])
   })
 
   it('one rejection of a token moves all watches that wait for that stream', async () => {
     const { client, server, last, open } = scripted({ user })
     for (const key of 'abc') client.watch(key)
+    await elapse(0)
     last().reject(EXPIRED)
     await elapse(PAUSE_MS)
     last().confirm(1)
     expect([...last().watches.keys()]).toEqual(['a', 'b', 'c'])
-    expect([open().length, server.logins]).toEqual([1, 1])
+    expect([open().length, server.logins]).toEqual([1, 2])
   })
 
   it('the number of streams is bounded', async () => {
