@@ -64,9 +64,9 @@ export function upgradeDenied(): ClientError {
   return new ClientError('NotPermitted', text)
 }
 
-/** A watch needs revisions that are compacted, so it cannot report the next changes. */
+/** A watch cannot report the next changes: they are compacted, or the cluster was restored. */
 export class CompactedError extends ClientError {
-  /** The oldest revision that can still be read and watched. */
+  /** The oldest revision that can still be read and watched. After a restore, a current one. */
   readonly compactRevision: number
 
   /** Creates an error of the kind `Compacted`, e.g. for a mock in a test. */

@@ -45,6 +45,7 @@ import type { EtcdClientOptions, EtcdSettings } from './options.js'
 import { type MethodPrefixer, prefixedMethods } from './prefixed-methods.js'
 import { isLearnerRejection, RejectionWarning } from './refusals.js'
 import { ResponseReader } from './responses.js'
+import { RestoreDetector } from './restore-detector.js'
 import { WatchPool } from './watch-pool.js'
 
 /** The methods that a member serves without a leader, which is when operators need them most. */
@@ -91,6 +92,7 @@ export class Calls {
   readonly #settings: EtcdSettings
   readonly refusals: RejectionWarning = new RejectionWarning(() => this.endpoints)
   readonly watches: WatchPool = new WatchPool(this)
+  readonly restores: RestoreDetector = new RestoreDetector(this)
   readonly #channels: Channels
   readonly #onClose = new Set<() => void>()
   readonly #login: Login | null

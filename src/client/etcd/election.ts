@@ -13,7 +13,7 @@ import { type Calls, callOf } from './calls.js'
 import { acquireLock, type HeldLock, type HoldOptions, releaseLock } from './lock.js'
 import { RANGE } from './methods.js'
 import { writeQueueKey } from './wait-queue.js'
-import { Watch } from './watch.js'
+import { type InternalWatchOptions, Watch } from './watch.js'
 
 /** What the winner of an election holds until it resigns or loses its lease. */
 export class Leadership {
@@ -136,11 +136,13 @@ export class Election {
 
   async #change(startRevision: number, signal: AbortSignal | undefined): Promise<void> {
     const scope = signal === undefined ? {} : { signal }
-    const watch = new Watch(this.#calls, `${this.name}/`, {
+    const options: InternalWatchOptions = {
       prefix: true,
       startRevision,
+      followsRead: true,
       ...scope,
-    })
+    }
+    const watch = new Watch(this.#calls, `${this.name}/`, options)
     try {
       await watch.next()
     } catch (error) {

@@ -15,7 +15,7 @@ import { TXN } from './methods.js'
 import { compare, op, Txn } from './txn.js'
 import { type InternalWatchOptions, Watch } from './watch.js'
 
-/** How long to wait after a failed read of the lock holder's key, before watching it again. */
+/** How long to wait after a failed read of the lock holder's key, before reading it again. */
 const RECHECK_MS = 1_000
 
 export interface QueuePosition {
@@ -185,22 +185,27 @@ export async function waitForKeyDeletion(
   const { signal } = scope
   for (let seenAt = revision; ; ) {
     if (await deletionOf(calls, key, { ...scope, startRevision: seenAt + 1 })) break
-    const exists = txn(calls, signal).if(compare.createRevision(key, '=', revision))
-    // If this read fails, pause and watch again. The watch then reports the compaction again.
-    const response = await exists.commit().catch(() => sleep(RECHECK_MS, null, { ref: false }))
-    if (response?.succeeded === false) break
-    seenAt = response?.header?.revision ?? seenAt
+    let response: TxnResponse | null = null
+    // Retry the read instead of watching again. A new watch may not report a restore again.
+    while (response === null) {
+      signal.throwIfAborted()
+      const exists = txn(calls, signal).if(compare.createRevision(key, '=', revision))
+      response = await exists.commit().catch(() => sleep(RECHECK_MS, null, { ref: false }))
+    }
+    if (!response.succeeded) break
+    seenAt = response.header?.revision ?? seenAt
   }
   return new ClientError('LeaseLost', `${key} is lost: the key was deleted`)
 }
 
-/** Waits for the key's deletion. Returns false after a compaction: the caller must reread. */
+/** Waits for the key's deletion. After a compaction or restore, returns false: read again. */
 async function deletionOf(
   calls: Calls,
   key: Bytes,
   options: InternalWatchOptions & { readonly signal: AbortSignal },
 ): Promise<boolean> {
-  const watch = new Watch(calls, key, { ...options, only: 'delete' })
+  const scope: InternalWatchOptions = { ...options, only: 'delete', followsRead: true }
+  const watch = new Watch(calls, key, scope)
   let isDeleted = false
   try {
     isDeleted = (await watch.next()).done !== true

@@ -30,6 +30,11 @@ const UNREAD_BATCHES_MAX = 64
 const UNREAD_BYTES_MAX = 1024 * 1024
 /** The estimated memory overhead of each batch and of each event. */
 const OVERHEAD_BYTES = 128
+/**
+ * The time before a new watch is checked for a restore. A member often lags behind the read that
+ * the watch follows, and most waits for a lock end sooner.
+ */
+const FIRST_CHECK_MS = 1_000
 
 /** Which changes `client.watch` reports. */
 export interface WatchOptions {
@@ -54,6 +59,8 @@ export interface WatchOptions {
 export interface InternalWatchOptions extends WatchOptions {
   /** If true, the watch does not keep the process alive. */
   readonly isBackground?: boolean
+  /** If true, a read has returned the revision before `startRevision`. */
+  readonly followsRead?: boolean
 }
 
 /** One change of one key. */
@@ -83,8 +90,9 @@ type ResolveNext = (result: IteratorResult<WatchBatch, undefined>) => void
 
 /**
  * A stream of changes to keys. Read it with `for await`. It ends when it is closed or its signal is
- * aborted. It throws CompactedError if the next revision is compacted, and ClientError if the
- * cluster rejects it. After any other failure it continues without missing or repeating a change.
+ * aborted. It throws CompactedError if the next revision is compacted or the cluster was restored,
+ * and ClientError if the cluster rejects it. After any other failure it continues without missing
+ * or repeating a change.
  */
 export class Watch implements AsyncIterable<WatchBatch> {
   /** The store's revision at which the watch was created. */
@@ -98,15 +106,25 @@ export class Watch implements AsyncIterable<WatchBatch> {
   /** The revision for `created`, if the start was fixed before the server confirmed the watch. */
   #createdAt: number | null = null
   #header: ResponseHeader | undefined
+  readonly #key: Uint8Array
+  /** The newest header that names the cluster whose history the watch follows. */
+  #origin: ResponseHeader | null = null
+  /** The highest revision that is known to have existed in that cluster. */
+  #knownRevision: number
+  /** True while the watch is at a member with another cluster id, whose events may not be its own. */
+  #isForeign = false
+  #stopCheck: (() => void) | null = null
   #waiting: { resolve: ResolveNext; reject: (error: Error) => void } | null = null
   #ended: { readonly error: Error | null } | null = null
   #settleCreated: { resolve(revision: number): void; reject(error: Error): void } | null = null
 
   constructor(calls: Calls, key: kv.Bytes, options: WatchOptions) {
-    const { signal, isBackground = false }: InternalWatchOptions = options
+    const { signal, isBackground = false, followsRead }: InternalWatchOptions = options
     this.#calls = calls
     this.#place = watchFrom(requireInteger('startRevision', options.startRevision ?? 0))
     const request = createRequest(key, options)
+    this.#key = request.key.length > 0 ? request.key : Uint8Array.of(0)
+    this.#knownRevision = followsRead === true ? this.#place.next - 1 : 0
     this.#subscription = {
       isBackground,
       isPaused: false,
@@ -120,10 +138,13 @@ export class Watch implements AsyncIterable<WatchBatch> {
         if (this.#place.next !== 0) return
         this.#place = watchFrom(revision + 1)
         this.#createdAt = revision
+        this.#knownRevision = revision
       },
       onResponse: (response) => this.#take(response),
       onProgress: (revision) => {
+        if (this.#isForeign) return
         this.#place = withProgress(this.#place, revision)
+        this.#knownRevision = Math.max(this.#knownRevision, revision)
       },
       onDisconnect: (error) => options.onDisconnect?.(error),
       onRejected: (error) => this.#finish(error),
@@ -150,8 +171,7 @@ export class Watch implements AsyncIterable<WatchBatch> {
     const batch = this.#batches.shift()
     if (batch !== undefined) {
       this.#unreadBytes -= sizeOf(batch)
-      if (this.#subscription.isPaused && !this.#isFull(1 / 2))
-        this.#calls.watches.resume(this.#subscription)
+      this.#resumeIfRead()
       return Promise.resolve({ done: false, value: batch })
     }
     if (this.#ended !== null) return this.#end(this.#ended.error)
@@ -194,6 +214,12 @@ export class Watch implements AsyncIterable<WatchBatch> {
 
   #take(response: WatchResponse): void {
     const { place, heard } = readResponse(this.#place, response)
+    // etcd's gRPC proxy invents some headers, without a cluster id and with the requested revision.
+    const header = response.header?.clusterId === '0' ? undefined : response.header
+    if (heard.type === 'Created' && header !== undefined) this.#checkForRestore(header)
+    else if (this.#isForeign && heard.type !== 'Created' && heard.type !== 'Compacted')
+      return this.#calls.watches.pause(this.#subscription)
+    if (header !== undefined && !this.#isForeign) this.#follow(header)
     this.#place = place
     this.#header = response.header
     switch (heard.type) {
@@ -208,6 +234,43 @@ export class Watch implements AsyncIterable<WatchBatch> {
       default:
       // The pool handles other cancellations.
     }
+  }
+
+  #follow(header: ResponseHeader): void {
+    this.#origin = header
+    this.#knownRevision = Math.max(this.#knownRevision, header.revision)
+  }
+
+  /** Starts a check if the member that has confirmed the watch may have another history. */
+  #checkForRestore(header: ResponseHeader): void {
+    const [origin, revision] = [this.#origin, this.#knownRevision]
+    const former = origin?.clusterId === header.clusterId ? null : origin
+    this.#stopCheck?.()
+    this.#isForeign = former !== null
+    if (former === null && header.revision >= revision) return
+    const onVerdict = (isRestored: boolean): void => {
+      if (isRestored) return this.#finish(restoredError(header.revision))
+      this.#isForeign = false
+      this.#follow(header)
+      this.#resumeIfRead()
+    }
+    const check = (): void => {
+      this.#stopCheck = this.#calls.restores.check({
+        header,
+        former,
+        revision,
+        key: this.#key,
+        onVerdict,
+      })
+    }
+    if (origin !== null) return check()
+    const timer = setTimeout(check, FIRST_CHECK_MS).unref()
+    this.#stopCheck = () => clearTimeout(timer)
+  }
+
+  #resumeIfRead(): void {
+    if (this.#subscription.isPaused && !this.#isForeign && !this.#isFull(1 / 2))
+      this.#calls.watches.resume(this.#subscription)
   }
 
   #push(batch: WatchBatch): void {
@@ -231,6 +294,7 @@ export class Watch implements AsyncIterable<WatchBatch> {
     if (this.#ended !== null) return
     this.#ended = { error }
     for (const undo of this.#cleanUp) undo()
+    this.#stopCheck?.()
     this.#calls.watches.remove(this.#subscription)
     this.#settleCreated?.reject(error ?? new ClientError('Closed', 'the watch is closed'))
     const waiting = this.#waiting
@@ -239,6 +303,13 @@ export class Watch implements AsyncIterable<WatchBatch> {
     if (error === null) waiting.resolve({ done: true, value: undefined })
     else waiting.reject(error)
   }
+}
+
+/** Reports a restore as a compaction, because the caller has to react in the same way. */
+function restoredError(revision: number): CompactedError {
+  const error = new CompactedError(revision)
+  error.message = `the cluster was restored or replaced, and is at revision ${revision}: read again, and watch from there`
+  return error
 }
 
 const NOPUT = 0
