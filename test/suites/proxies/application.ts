@@ -11,7 +11,8 @@ import { openTables, table } from '../../../src/tables/index.js'
 
 const WATCHES = 150
 const TTL_S = 15
-const LAYOUT = { counters: table<number>() }
+const LAYOUT = { counters: table<number>(), documents: table<string>() }
+const BURST = 60
 const WAIT = { timeout: 30_000, interval: 200 }
 
 export class Application {
@@ -34,7 +35,7 @@ export class Application {
 
   async start(): Promise<this> {
     const client = this.#client
-    await vi.waitFor(() => client.get('key'), WAIT)
+    // The watches come first, so that no earlier call has logged in for them.
     const onDisconnect = () => this.disconnects++
     const watches = Array.from({ length: WATCHES }, () => client.watch('key', { onDisconnect }))
     await Promise.all(watches.map(({ created }) => created))
@@ -77,6 +78,22 @@ export class Application {
     ).toEqual([undefined, undefined])
     expect(await client.get('leased', { timeoutMs: WAIT.timeout }), name).not.toBeNull()
     expect(await vi.waitFor(() => client.tryLock('job'), WAIT), name).toBeNull()
+  }
+
+  /** Writes rows at once, which are committed in groups larger than nginx's default body limit. */
+  async writeBurst(): Promise<void> {
+    const text = 'x'.repeat(30_000)
+    const store = (_: unknown, id: number) =>
+      this.#db.write(({ documents }) => void documents.set(`d${id}`, text), {
+        timeoutMs: WAIT.timeout,
+      })
+    await Promise.all(Array.from({ length: BURST }, store))
+    expect(await this.#db.read(({ documents }) => documents.count()), this.#name).toBe(BURST)
+  }
+
+  /** Writes a value between nginx's default body limit and the node's. */
+  async putLargeValue(): Promise<void> {
+    await this.#client.put('large', new Uint8Array(1_400_000), { timeoutMs: WAIT.timeout })
   }
 
   /** Checks repeatedly, so that a lease which is not renewed expires meanwhile. */

@@ -1,14 +1,16 @@
 /** Watches, leases, locks and tables behind each configuration of docs/proxies.md. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { LocalCluster } from '../../../src/cli/local/cluster.js'
 import { QUORATE } from '../../../src/cli/local/node.js'
+import { EtcdClient } from '../../../src/client/index.js'
 import { freePorts } from '../../support/ports.js'
 import { Application } from './application.js'
 import { type Backend, RECIPES, type RunningProxy, startProxy } from './proxy.js'
 
 /** Longer than the default idle timeouts of HAProxy (50 s) and of nginx's gRPC mode (60 s). */
 const IDLE_MS = 65_000
+const USER = { name: 'app', password: 'secret' }
 
 interface Server extends Backend {
   start(): Promise<unknown>
@@ -47,6 +49,20 @@ async function gatewaysOf(cluster: LocalCluster): Promise<Server[]> {
   })
 }
 
+/** Enables authentication. The name in the certificates is no user, as the manual demands. */
+async function addUser({ endpoints, tls }: LocalCluster): Promise<void> {
+  const admin = new EtcdClient({ endpoints, tls: tls!, requestTimeoutMs: 30_000 })
+  for (const name of ['root', USER.name]) {
+    await admin.userAdd(name, USER.password)
+    await admin.roleAdd(name)
+    await admin.userGrantRole(name, name)
+  }
+  const all = Uint8Array.of(0)
+  await admin.roleGrantPermission(USER.name, { permType: 2, key: all, rangeEnd: all })
+  await admin.authEnable()
+  admin.close()
+}
+
 describe.each([
   ['Raft', {}],
   ['Raft with TLS', { tls: true }],
@@ -62,7 +78,7 @@ describe.each([
   async function deploy(idleSeconds?: number): Promise<Application[]> {
     const started = []
     for (const recipe of RECIPES) {
-      const proxy = await startProxy(recipe, cluster, servers, idleSeconds)
+      const proxy = await startProxy(recipe, cluster, servers, { idleSeconds })
       const tls = cluster.tls === null ? {} : { tls: cluster.tls }
       const name = `${recipe} ${proxy.endpoint}`
       const application = new Application(name, { endpoints: [proxy.endpoint], ...tls })
@@ -85,6 +101,27 @@ describe.each([
   afterAll(async () => {
     for (const one of closing) await (one instanceof Application ? one.close() : one.stop())
     await cluster.close()
+  })
+
+  it('an application writes a burst of large rows, and a large value', async () => {
+    for (const application of applications) {
+      await application.writeBurst()
+      await application.putLargeValue()
+    }
+    await checkAll()
+  })
+
+  it("nginx's default body limit rejects only the requests above it", async () => {
+    const edit = (text: string) => text.replace('client_max_body_size 0;', '')
+    const proxy = await startProxy('nginx, gRPC', cluster, servers, { edit })
+    const tls = cluster.tls === null ? {} : { tls: cluster.tls }
+    const application = new Application('limited', { endpoints: [proxy.endpoint], ...tls })
+    onTestFinished(() => application.close().then(() => void proxy.stop()))
+    await application.writeBurst()
+    await expect(application.putLargeValue()).rejects.toMatchObject({
+      kind: 'InvalidRequest',
+      message: expect.stringContaining('413'),
+    })
   })
 
   it('an idle application stays connected beyond the default timeouts', async () => {
@@ -129,4 +166,28 @@ describe.each([
     await expect.poll(() => impatient.every(({ disconnects }) => disconnects > 0)).toBe(true)
     await Promise.all(impatient.map((one) => one.checkBeyondTtl()))
   })
+})
+
+it('an application with a certificate and a password starts, and outlives restarts', async () => {
+  const flags = ['--client-cert-auth', '--bcrypt-cost', '4']
+  const cluster = await LocalCluster.create({ tls: true, flags })
+  onTestFinished(() => cluster.close())
+  const members = await membersOf(cluster)
+  await Promise.all(members.map((member) => member.start()))
+  await addUser(cluster)
+  const applications: Application[] = []
+  for (const recipe of RECIPES) {
+    const proxy = await startProxy(recipe, cluster, members)
+    const options = { endpoints: [proxy.endpoint], tls: cluster.tls!, user: USER }
+    const application = new Application(recipe, options)
+    onTestFinished(() => application.close().then(() => void proxy.stop()))
+    applications.push(await application.start())
+  }
+  // A restart invalidates the member's tokens, so the streams have to wait for a login again.
+  for (const member of members) {
+    await member.stop('SIGTERM')
+    await member.start()
+    await Promise.all(applications.map((one) => one.check()))
+  }
+  await Promise.all(applications.map((one) => one.checkBeyondTtl()))
 })

@@ -22,16 +22,19 @@ export interface RunningProxy {
 
 const PAGE = readFileSync(join(import.meta.dirname, '../../../docs/proxies.md'), 'utf8')
 
-/** `idleSeconds` replaces the default timeouts. */
+/** `idleSeconds` replaces the default timeouts. `edit` changes the manual's text. */
 export async function startProxy(
   recipe: Recipe,
   cluster: LocalCluster,
   backends: readonly Backend[],
-  idleSeconds?: number,
+  {
+    idleSeconds,
+    edit = String,
+  }: { idleSeconds?: number | undefined; edit?: (text: string) => string } = {},
 ): Promise<RunningProxy> {
   const [port] = await freePorts(1)
   const endpoint = `127.0.0.1:${port}`
-  let text = PAGE.split(`\n## ${recipe}\n`)[1]!.split(/```.*\n/)[1]!
+  let text = edit(PAGE.split(`\n## ${recipe}\n`)[1]!.split(/```.*\n/)[1]!)
   text = cluster.tls === null ? withoutTls(text) : withCertificates(text, cluster)
   text = text
     .replace(/(bind|listen) :?2379/, `$1 ${endpoint}`)
