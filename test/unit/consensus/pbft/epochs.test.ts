@@ -1,6 +1,12 @@
 import { describe, expect, it } from 'vitest'
 import type { Request } from '../../../../src/consensus/contract.js'
-import type { Commit, Prepare, StableCheckpoint } from '../../../../src/consensus/pbft/messages.js'
+import type {
+  Checkpoint,
+  Commit,
+  Prepare,
+  StableCheckpoint,
+  ViewChange,
+} from '../../../../src/consensus/pbft/messages.js'
 import type { WalRecord } from '../../../../src/consensus/pbft/records.js'
 import {
   PbftCluster,
@@ -72,6 +78,34 @@ describe('an epoch that ends with the index that changes a key', () => {
       expect(notes).not.toContain('request-timed-out')
     }
   })
+
+  it.each(['n1', 'n2'])(
+    'ends within a view change that alone has its checkpoint: a key for %s',
+    (id) => {
+      const c = new PbftCluster(4)
+      const shown = new Map<string, Checkpoint>()
+      c.meet()
+      c.tamper = (flight) => {
+        const { from, message } = flight
+        if (message.type === 'Checkpoint') shown.set(from, message)
+        const isWithheld = message.type === 'Checkpoint' || message.type === 'StableCheckpoint'
+        return isWithheld || (from === 'n4' && message.type === 'ViewChange') ? [] : [flight]
+      }
+      propose(c, [c.keyChange(id, 1)])
+      c.settle()
+      const checkpoints = [...shown.values()].slice(0, 3)
+      const fields = { view: 1, stable: 1, checkpoints, prepared: [], sender: 'n4' }
+      const message = signed<ViewChange>({ type: 'ViewChange', ...fields })
+      c.replica('n2').step({ type: 'Receive', from: 'n4', message })
+      const [next] = c.ask()
+      c.pass(12)
+      // Neither the new primary nor its backups have had the checkpoint in any other message.
+      expect(c.replicas.map(({ core }) => core.state.epoch)).toEqual([1, 1, 1, 1])
+      end(c)
+      c.pass(60)
+      expect(c.timesExecuted(next!)).toBe(1)
+    },
+  )
 
   it('executes nothing after that index, even if it was committed', () => {
     const later = { session: 7, seq: 1, ackedThrough: 0, command: new Uint8Array(1) }
