@@ -3,13 +3,16 @@ import type { Bugs } from './support/mutant.js'
 
 const FAIRNESS = 'consensus/pbft/fairness.test.ts'
 const TIMERS = 'consensus/pbft/requests/timers.ts'
+const QUOTA = 'consensus/pbft/requests/quota.ts'
+const QUEUE = 'consensus/pbft/requests/queue.ts'
+const VIEW_CHANGE = 'consensus/pbft/view-change.ts'
 const TENURE = 'consensus/pbft/tenure.ts'
 
 export const BUGS: Bugs = {
   'pbft-junk-buys-time': {
     file: TIMERS,
-    find: 'Math.max(workingFactor(s) * s.options.requestTicks, s.requestTicks)',
-    replace: 'Number.POSITIVE_INFINITY',
+    find: 'ticks >= workingFactor(s, request) * s.options.requestTicks',
+    replace: 'false',
     why: 'A primary that orders junk lets all other requests wait until the backstop.',
     caughtBy: {
       mode: 'pbft-starvation',
@@ -55,8 +58,8 @@ export const BUGS: Bugs = {
   },
   'pbft-flows-by-key-alone': {
     file: 'consensus/pbft/requests/quota.ts',
-    find: 'ANSWERED : client + from',
-    replace: 'ANSWERED : client',
+    find: 'from : client + from',
+    replace: 'from : client',
     why: 'What a correct backup relays waits behind the backlog of a faulty one at the primary.',
     caughtBy: { test: { file: FAIRNESS, title: 'causes none if the primary gets the backlog' } },
   },
@@ -67,19 +70,122 @@ export const BUGS: Bugs = {
     why: 'A relayed request keeps its place at the end of the backlog of a faulty backup.',
     caughtBy: { test: { file: FAIRNESS, title: 'causes none if the primary gets the backlog' } },
   },
-  'pbft-limit-doubles-without-cap': {
+  'pbft-small-requests-have-the-long-limit': {
     file: TIMERS,
-    find: 'Math.min(doublings, STARVED_DOUBLINGS_MAX)',
-    replace: 'doublings',
-    why: 'A faulty primary inherits a limit of many seconds.',
-    caughtBy: { test: { file: FAIRNESS, title: 'doubles the limit only' } },
+    find: '? 2 : 1)',
+    replace: '? 2 : 2)',
+    why: 'A faulty primary delays each small write beyond its timeout, for a whole trial.',
+    caughtBy: { test: { file: FAIRNESS, title: 'is replaced after three timeouts' } },
   },
-  'pbft-faulty-primaries-double-the-limit': {
+  'pbft-large-requests-have-the-short-limit': {
     file: TIMERS,
-    find: 'starvedViews - faultsMax(replicas.length)',
-    replace: 'starvedViews',
-    why: 'The second of two faulty primaries delays each write beyond its timeout, for a whole trial.',
-    caughtBy: { test: { file: FAIRNESS, title: 'doubles the limit only' } },
+    find: '? 2 : 1)',
+    replace: '? 1 : 1)',
+    why: 'On a saturated link, each correct primary is replaced and the backlog is sent again.',
+    caughtBy: { test: { file: FAIRNESS, title: 'has six timeouts' } },
+  },
+  'pbft-acknowledged-request-stays-timed': {
+    file: VIEW_CHANGE,
+    find: '    rechargeIfAnswered(s, waiting)\n',
+    replace: '',
+    why: 'A faulty backup has its peers time a request that the primary queues behind replays.',
+    caughtBy: { test: { file: FAIRNESS, title: 'acknowledges while its peers time it' } },
+  },
+  'pbft-acknowledged-request-blocks-the-front': {
+    file: QUOTA,
+    find: '  flows.splice(0, flows.length, ANSWERED)\n',
+    replace: '',
+    why: 'After a client has given up on a large request, its next ones are never timed.',
+    caughtBy: { test: { file: FAIRNESS, title: 'has given up on the requests before it' } },
+  },
+  'pbft-idle-keys-lend-their-flows': {
+    file: QUOTA,
+    find: 'isPassed(s, request) ? from : client + from',
+    replace: 'client + from',
+    why: 'A faulty backup replays the last write of each idle client, and each gets a share of the links.',
+    caughtBy: { test: { file: FAIRNESS, title: 'one flow for the last writes' } },
+  },
+  'pbft-retry-not-timed': {
+    file: QUOTA,
+    find: 'isPassed(s, request) ? from :',
+    replace: 'isPassed(s, request) ? ANSWERED :',
+    why: 'A faulty primary ignores the retry of a request that was answered with Overloaded.',
+    caughtBy: { test: { file: FAIRNESS, title: 'answered with Overloaded' } },
+  },
+  'pbft-small-requests-wait-for-large-ones': {
+    file: QUEUE,
+    find: 'turn.start + Math.min(sizeOf(request), OVERTAKING_BYTES_MAX)',
+    replace: 'turn.start',
+    why: 'On a saturated link, a small request waits for a large one of every flow.',
+    caughtBy: { test: { file: 'consensus/pbft/queue.test.ts', title: 'before the large ones' } },
+  },
+  'pbft-large-requests-overtaken-without-bound': {
+    file: QUEUE,
+    find: 'Math.min(sizeOf(request), OVERTAKING_BYTES_MAX)',
+    replace: 'sizeOf(request)',
+    why: 'A large request waits for as many bytes of every other flow.',
+    caughtBy: { test: { file: 'consensus/pbft/queue.test.ts', title: 'within 32 KiB' } },
+  },
+  'pbft-no-resend-after-reconnection': {
+    file: 'consensus/pbft/step.ts',
+    find: '  if (input.isReconnected === true) Requests.forwardAgain(s)\n',
+    replace: '',
+    why: 'A backup repeats its lost requests one front at a time, until they time out.',
+    caughtBy: {
+      test: { file: 'consensus/pbft/large-requests.test.ts', title: 'after a reconnection' },
+    },
+  },
+  'pbft-reconnection-postpones-broadcast': {
+    file: 'consensus/pbft/requests/forwarding.ts',
+    find: 'for (const waiting of s.waiting.values()) waiting.handedIn = null',
+    replace:
+      'for (const waiting of s.waiting.values()) Object.assign(waiting, { handedIn: null, toldElapsed: 0 })',
+    why: 'A faulty primary keeps reconnecting, and only one backup ever times the request.',
+    caughtBy: { test: { file: FAIRNESS, title: 'cannot postpone the broadcast' } },
+  },
+  'pbft-repeats-count-as-late': {
+    file: TENURE,
+    find: '!s.justExecuted.has(requestKey(request))',
+    replace: 'true',
+    why: 'Any client ends each tenure by repeating an executed request.',
+    caughtBy: { test: { file: FAIRNESS, title: 'makes no primary look late' } },
+  },
+  'pbft-older-repeats-reported': {
+    file: TENURE,
+    find: ' && payer !== s.id',
+    replace: '',
+    why: 'In a busy cluster, any client raises `slow-primary` by repeating an executed request.',
+    caughtBy: { test: { file: FAIRNESS, title: 'no longer remembers' } },
+  },
+  'pbft-bulk-load-reported': {
+    file: TENURE,
+    find: ' + transferTicks(s.waitingBytes)',
+    replace: '',
+    why: 'A bulk load between sites fails `status --check`.',
+    caughtBy: { test: { file: FAIRNESS, title: 'under a bulk load' } },
+  },
+  'pbft-primary-reports-itself': {
+    file: TENURE,
+    find: 'if (!isPrimary(s)) s.lastDelay',
+    replace: 's.lastDelay',
+    why: 'A correct primary with a long queue fails `status --check`.',
+    caughtBy: { test: { file: FAIRNESS, title: 'does not report itself' } },
+  },
+  'pbft-starving-primary-not-reported': {
+    file: VIEW_CHANGE,
+    find: '  if (s.active && s.tenure.isStarved === true) recordDelay(s)\n',
+    replace: '',
+    why: 'A primary is voted out within seconds, and no operator learns of it.',
+    caughtBy: { test: { file: FAIRNESS, title: 'is replaced after three timeouts' } },
+  },
+  'epochs-view-entered-after-its-epoch': {
+    file: 'consensus/pbft/new-view.ts',
+    find: '    if (s.epoch !== m.epoch) return\n',
+    replace: '',
+    why: "A faulty VIEW-CHANGE with an epoch's last checkpoint crashes a correct replica.",
+    caughtBy: {
+      test: { file: 'consensus/pbft/epochs.test.ts', title: 'ends within a view change' },
+    },
   },
   'pbft-starved-view-waits-for-checkpoint': {
     file: TENURE,
@@ -104,17 +210,10 @@ export const BUGS: Bugs = {
   },
   'pbft-proposed-request-never-broadcast': {
     file: 'consensus/pbft/requests/forwarding.ts',
-    find: ' && !(waiting.own && waiting.elapsed >= starvedTicks(s))',
+    find: ' && !(own && isStarving(s, request, elapsed))',
     replace: '',
     why: 'A faulty primary proposes a request to its only holder, and no other replica times it.',
     caughtBy: { test: { file: FAIRNESS, title: 'to the only backup that has it' } },
-  },
-  'pbft-large-requests-broadcast-too-late': {
-    file: 'consensus/pbft/requests/forwarding.ts',
-    find: ' && !(own && s.tenure.isStarved === true)',
-    replace: '',
-    why: 'A primary delays the large requests of one backup beyond their timeout, and only that one votes.',
-    caughtBy: { test: { file: FAIRNESS, title: 'large requests of one backup' } },
   },
   'pbft-late-primary-passes-its-trial': {
     file: TENURE,

@@ -132,8 +132,8 @@ export const BUGS: Bugs = {
   },
   'pbft-answered-takes-the-clients-room': {
     file: 'consensus/pbft/requests/quota.ts',
-    find: 'isAnswered(s, request) ? ANSWERED : client + from',
-    replace: 'client + from',
+    find: '  if (isAnswered(s, request)) return ANSWERED\n',
+    replace: '',
     why: "Repeated old requests count towards a client's quota, so anybody who recorded them can block the client.",
     caughtBy: {
       test: {
@@ -232,7 +232,7 @@ export const BUGS: Bugs = {
   },
   'pbft-clients-not-served-in-turns': {
     file: 'consensus/pbft/requests/queue.ts',
-    find: 'Math.floor(a.start / turnBytes) - Math.floor(b.start / turnBytes)',
+    find: 'a.round - b.round',
     replace: '0',
     why: 'The primary proposes requests in the order of arrival instead of taking turns among clients, so all wait behind a client that floods.',
     caughtBy: {

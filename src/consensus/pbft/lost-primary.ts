@@ -11,6 +11,7 @@
 import type { NodeId } from '../ids.js'
 import type { Status } from './messages.js'
 import { quorum } from './quorum.js'
+import { forwardAgain } from './requests/forwarding.js'
 import { type PbftOut, primary, type State } from './state.js'
 import { broadcastStatus } from './status.js'
 import { startViewChange } from './view-change.js'
@@ -53,8 +54,7 @@ export function tickLostPrimary(
 export function withdrawLostPrimaryReport(s: State, from: NodeId, out: PbftOut): void {
   if (s.lostPrimary?.views.get(s.id) !== s.view || from !== primary(s)) return
   s.lostPrimary.views.delete(s.id)
-  // Forward all requests again: they may have been lost, and timers resend only the oldest.
-  for (const waiting of s.waiting.values()) waiting.handedIn = null
+  forwardAgain(s)
   out.note({ rule: 'decision 30', event: 'primary-reconnected', peer: from, term: s.view })
   broadcastStatus(s, out)
 }

@@ -183,6 +183,7 @@ export class Recorder<M, R> implements Trace<M, R> {
           input.holding !== undefined ||
           input.isReceivingSnapshot !== undefined ||
           input.disconnected !== undefined ||
+          input.isReconnected !== undefined ||
           input.arriving !== undefined ||
           input.disk !== undefined
         ) {

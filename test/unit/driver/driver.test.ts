@@ -721,3 +721,27 @@ describe('a closed connection', () => {
     expect(h.core.inputs).toHaveLength(200 / DEFAULT_LIMITS.tickMs + 1)
   })
 })
+
+describe('a reconnection', () => {
+  it('is reported once, and only if it is to the same leader', () => {
+    let connected = 'n2'
+    const h = harness({ isConnected: (to) => to === connected })
+    const steps = [
+      ['n2', 'n2'],
+      ['n2', ''],
+      ['n2', 'n2'],
+      ['n2', 'n2'],
+      ['n2', ''],
+      ['n3', 'n3'],
+    ] as const
+    const reports = steps.map(([leader, peer], i) => {
+      h.core.leader = leader
+      connected = peer
+      // Two ticks are due each time.
+      h.driver.tick(2 * i * DEFAULT_LIMITS.tickMs)
+      h.run()
+      return h.core.inputs.splice(0).filter((input) => 'isReconnected' in input).length
+    })
+    expect(reports).toEqual([0, 0, 1, 0, 0, 0])
+  })
+})

@@ -133,6 +133,7 @@ export function harness(
     /** Default: timers are due at once. */
     after?: (ms: number, task: () => void) => void
     wallClock?: boolean
+    isConnected?: (to: string) => boolean
     codec?: Partial<Codec<TestMessage, TestRecord>>
     readClocks?: () => readonly [now: number, time: number]
   } = {},
@@ -209,6 +210,7 @@ export function harness(
       },
       communicator: {
         send: (to, bytes) => log.push(`send ${to} ${latin1Decode(bytes)}`),
+        returnsProbes: (to) => options.isConnected?.(to) === true,
         sendSnapshot: (to, snapshot, done) => {
           log.push(`snapshot ${snapshot.index} to ${to}`)
           h.deliveries.push(done)

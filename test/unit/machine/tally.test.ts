@@ -9,7 +9,7 @@ import { SUPPORTED_FEATURES } from '../../../src/consensus/features.js'
 import { raisesVersionAbove } from '../../../src/consensus/machine-version.js'
 import { decodeVote, type Subject, signVote } from '../../../src/consensus/maintenance-vote.js'
 import type { State } from '../../../src/consensus/pbft/state.js'
-import { countNewRequests, newTenure } from '../../../src/consensus/pbft/tenure.js'
+import { countNewRequests } from '../../../src/consensus/pbft/tenure.js'
 import { nodeSuite } from '../../../src/crypto/node.js'
 import { AlarmRequest } from '../../../src/gen/etcd/api/etcdserverpb/rpc.js'
 import { customMachineSnapshot } from '../../../src/machine/backup/machine-snapshot.js'
@@ -212,9 +212,8 @@ describe('a replica', () => {
   })
 
   it("does not count votes as a primary's work", () => {
-    const state = { lastSeqs: new Map(), tenure: newTenure(), options: { sessionsMax: 9 } }
-    countNewRequests(state as State, [vote])
-    expect(state.tenure.requests).toBe(0)
+    const state = { lastSeqs: new Map(), options: { sessionsMax: 9 } }
+    expect(countNewRequests(state as State, [vote])).toBe(0)
   })
 
   it('decodes no vote that is cut short, too long or about something unknown', () => {

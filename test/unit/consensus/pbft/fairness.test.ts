@@ -65,8 +65,8 @@ class Scene {
   }
 
   /** Returns the ticks for which the primary can ignore a request that all backups have. */
-  starve(bytes = 1): number {
-    const asked = this.signed(MODEST_KEY)
+  starve(bytes = 1, askedBytes = 1): number {
+    const asked = this.signed(MODEST_KEY, 1, askedBytes)
     this.censor()
     this.propose(this.backups, asked)
     const ticks = this.orderJunk(20 * T, bytes)
@@ -74,9 +74,41 @@ class Scene {
     return ticks
   }
 
+  /** Returns the replicas that report a slow primary. */
+  get reporters(): NodeId[] {
+    return this.cluster.ids.filter((id) => this.cluster.replica(id).core.state.lastDelay)
+  }
+
+  /** Has all replicas execute these requests. */
+  execute(requests: Request[]): void {
+    this.propose([primary(this.state)], requests)
+    this.cluster.settle()
+  }
+
   noted(event: string): NodeId[] {
     return this.cluster.ids.filter((id) => this.cluster.replica(id).notes.includes(event))
   }
+}
+
+/** Each index takes one tick, and has a few requests. */
+function slowScene(options: PbftTestOptions): Scene {
+  const scene = new Scene({ pipelineIndices: 1, ...options })
+  let held: typeof scene.cluster.flights = []
+  scene.cluster.tamper = (flight) => {
+    if (flight.from === 'n4' && flight.message.type === 'Forward') return []
+    if (flight.message.type !== 'PrePrepare') return [flight]
+    held.push(flight)
+    return []
+  }
+  const pass = scene.cluster.pass.bind(scene.cluster)
+  scene.cluster.pass = (ticks) => {
+    for (let i = 0; i < ticks; i++) {
+      scene.cluster.flights.push(...held)
+      held = []
+      pass(1)
+    }
+  }
+  return scene
 }
 
 describe('a large request that a working primary has not proposed', () => {
@@ -111,23 +143,67 @@ describe('a primary that orders junk and ignores a request', () => {
     expect(scene.starve()).toBe(3 * T)
   })
 
-  it('doubles the limit only after f others, once, and until a trial ends', {
-    tags: 'slow',
-  }, () => {
-    const scene = new Scene({ trialTicks: 10 * T })
-    expect([1, 2, 3, 4, 5].map(() => scene.starve() / T)).toEqual([3, 3, 6, 6, 6])
-    scene.cluster.tamper = (flight) => [flight]
-    scene.orderJunk(11 * T)
-    expect(scene.starve()).toBe(3 * T)
+  it('has six timeouts for a large request', () => {
+    expect(new Scene().starve(1, 5_000)).toBe(6 * T)
   })
 
-  it('counts as starving for a replica that only follows the others out of its view', () => {
+  it('has no more time after other primaries have starved requests', { tags: 'slow' }, () => {
+    const scene = new Scene()
+    expect([1, 2, 3, 4, 5].map(() => scene.starve() / T)).toEqual([3, 3, 3, 3, 3])
+  })
+
+  it('is reported by a replica that only follows the others out of its view', () => {
     const scene = new Scene()
     scene.censor((_from, to, message) => to !== 'n3' || message.type !== 'Status')
     scene.propose(scene.backups, scene.signed(MODEST_KEY))
     scene.orderJunk(20 * T)
     expect(scene.noted('view-change-joined')).toContain('n3')
-    expect(scene.state).toMatchObject({ view: 1, starvedViews: 1 })
+    expect(scene.state).toMatchObject({ view: 1, lastDelay: { primary: 'n1', view: 0 } })
+  })
+
+  it("is replaced if that is a client's retry of a seq that was answered with Overloaded", () => {
+    const scene = new Scene()
+    const asked = scene.signed(MODEST_KEY)
+    scene.execute(asked)
+    scene.censor()
+    scene.propose(scene.backups, asked)
+    expect(scene.orderJunk(20 * T)).toBe(3 * T)
+    scene.cluster.pass(T)
+    expect(scene.cluster.timesExecuted(asked[0]!)).toBe(2)
+  })
+
+  it('is replaced if only one backup has that retry, and the primary sends replays', () => {
+    const scene = new Scene()
+    const [replays, asked] = [scene.signed(3, 200), scene.signed(MODEST_KEY)]
+    scene.execute([...replays, ...asked])
+    scene.execute([{ ...scene.signed(3)[0]!, ackedThrough: 200 }])
+    scene.censor()
+    for (const id of [...scene.backups, ...scene.backups]) scene.forward('n1', id, replays)
+    scene.cluster.replica('n2').step({ type: 'Propose', requests: asked, forward: true })
+    // Its peers ignore the first broadcast, as a late copy.
+    expect(scene.orderJunk(20 * T)).toBeLessThan(8 * T)
+    expect(scene.noted('request-starved')).toEqual(['n2', 'n3', 'n4'])
+  })
+
+  it('is replaced if the client has given up on the requests before it', () => {
+    const scene = new Scene()
+    const abandoned = scene.signed(MODEST_KEY, 1, 200_000)
+    scene.censor()
+    scene.propose(scene.backups, abandoned)
+    scene.execute([{ ...scene.signed(MODEST_KEY)[0]!, ackedThrough: abandoned[0]!.seq }])
+    expect(scene.starve()).toBeLessThan(4 * T)
+  })
+
+  it('cannot postpone the broadcast by closing its connection again and again', () => {
+    const scene = new Scene()
+    const n2 = scene.cluster.replica('n2')
+    scene.censor()
+    scene.propose(['n2'], scene.signed(MODEST_KEY))
+    const ticks = scene.orderJunk(20 * T, 1, (tick) => {
+      if (tick % 4 === 0)
+        n2.step({ type: 'Tick', now: n2.now, nextDeadline: null, isReconnected: true })
+    })
+    expect(ticks).toBeLessThan(5 * T)
   })
 
   it('is replaced although the timers of one backup are paused', () => {
@@ -151,18 +227,12 @@ describe('a primary that orders junk and ignores a request', () => {
     expect(scene.orderJunk(20 * T)).toBeLessThan(7 * T)
   })
 
-  it('is replaced if it delays the large requests of one backup by 5.5 timeouts', () => {
+  it('is replaced after nine timeouts if that is a large request of one backup', () => {
     const scene = new Scene()
-    const due = new Map<number, Request[]>()
+    const requests = scene.signed(MODEST_KEY, 1, 5_000)
     scene.censor()
-    const ticks = scene.orderJunk(10 * T, 1, (tick) => {
-      if (tick % 4 !== 0) return
-      const requests = scene.signed(MODEST_KEY, 1, 5_000)
-      scene.cluster.replica('n2').step({ type: 'Propose', requests, forward: true })
-      due.set(tick + 5.5 * T, requests)
-      scene.propose(['n1'], due.get(tick) ?? [])
-    })
-    expect(ticks).toBeLessThan(7 * T)
+    scene.cluster.replica('n2').step({ type: 'Propose', requests, forward: true })
+    expect(scene.orderJunk(20 * T)).toBe(9 * T)
   })
 
   it('is left at the backstop if too few replicas vote, as with 0.7.0', { tags: 'slow' }, () => {
@@ -175,51 +245,70 @@ describe('a primary that orders junk and ignores a request', () => {
 
 describe('a primary that orders each request just within the limit', () => {
   const TRIAL = 10 * T
-  function delaying(ticks: number): number {
+  function delaying(ticks: number, next = (scene: Scene) => scene.signed(MODEST_KEY)) {
     const scene = new Scene({ trialTicks: TRIAL })
     for (const { core } of scene.cluster.replicas)
       for (const id of scene.cluster.ids) core.state.rates.set(id, 0)
     scene.censor()
     let held: Request[] = []
-    return scene.orderJunk(TRIAL + T, 1, (tick) => {
+    const ledTicks = scene.orderJunk(TRIAL + T, 1, (tick) => {
       if (tick % ticks !== 0) return
       scene.propose(['n1'], held)
-      held = scene.signed(MODEST_KEY)
-      scene.propose(scene.backups, held)
+      held = next(scene)
+      for (const id of scene.backups)
+        scene.cluster.replica(id).step({ type: 'Propose', requests: held, forward: true })
     })
+    return { isReplaced: ledTicks <= TRIAL, reporters: scene.reporters }
   }
 
-  it('fails its trial', { tags: 'slow' }, () => {
-    expect(delaying(2.5 * T)).toBeLessThanOrEqual(TRIAL)
+  it('fails its trial, and is reported', { tags: 'slow' }, () => {
+    expect(delaying(2.5 * T)).toEqual({ isReplaced: true, reporters: ['n2', 'n3', 'n4'] })
   })
 
   it('keeps its tenure if no request passes one timeout', { tags: 'slow' }, () => {
-    expect(delaying(T - 2)).toBe(TRIAL + T)
+    expect(delaying(T - 2)).toEqual({ isReplaced: false, reporters: [] })
+  })
+
+  it('fails its trial under a bulk load, but is not reported', { tags: 'slow' }, () => {
+    const bulk = (scene: Scene) => scene.signed(MODEST_KEY, 4, 20_000)
+    expect(delaying(2.5 * T, bulk)).toEqual({ isReplaced: true, reporters: [] })
+  })
+
+  it('does not report itself', () => {
+    const scene = slowScene({ trialTicks: TRIAL, batchRequestsMax: 1 })
+    const n1 = scene.cluster.replica('n1')
+    n1.step({ type: 'Propose', requests: scene.signed(MODEST_KEY, 4 * T) })
+    scene.cluster.pass(4 * T)
+    expect(n1.core.state.tenure.unexplainedTicks).toBeGreaterThan(TRIAL / 4)
+    expect(scene.reporters).toEqual([])
+  })
+})
+
+describe('a client that repeats an executed request', () => {
+  function repeating(eachTick = (_: Scene) => {}): Scene {
+    const scene = new Scene({ trialTicks: 10 * T })
+    const asked = scene.signed(MODEST_KEY)
+    scene.execute(asked)
+    scene.orderJunk(9 * T, 1, () => {
+      scene.propose(['n3'], asked)
+      eachTick(scene)
+    })
+    expect(scene.cluster.timesExecuted(asked[0]!)).toBeGreaterThan(4)
+    return scene
+  }
+
+  it('makes no primary look late, although that ignores the first copy', () => {
+    expect(repeating().state.tenure.lateTicks).toBe(0)
+  })
+
+  it('causes no report if the backup no longer remembers that request', () => {
+    const scene = repeating(({ state }) => state.justExecuted.clear())
+    expect(scene.state.tenure.lateTicks).toBeGreaterThan(2.5 * T)
+    expect(scene.reporters).toEqual([])
   })
 })
 
 describe('a faulty backup', () => {
-  /** Each index takes one tick, and has a few requests. */
-  function slowScene(options: PbftTestOptions): Scene {
-    const scene = new Scene({ pipelineIndices: 1, ...options })
-    let held: typeof scene.cluster.flights = []
-    scene.cluster.tamper = (flight) => {
-      if (flight.from === 'n4' && flight.message.type === 'Forward') return []
-      if (flight.message.type !== 'PrePrepare') return [flight]
-      held.push(flight)
-      return []
-    }
-    const pass = scene.cluster.pass.bind(scene.cluster)
-    scene.cluster.pass = (ticks) => {
-      for (let i = 0; i < ticks; i++) {
-        scene.cluster.flights.push(...held)
-        held = []
-        pass(1)
-      }
-    }
-    return scene
-  }
-
   it('causes no vote with a backlog that it sends to the other backups', { tags: 'slow' }, () => {
     const scene = slowScene({ batchRequestsMax: 2 })
     for (const id of ['n2', 'n3']) scene.forward('n4', id, scene.signed(FAULTY_KEY, 24, 70_000))
@@ -239,6 +328,33 @@ describe('a faulty backup', () => {
     scene.cluster.pass(5 * T)
     expect([...scene.noted('request-timed-out'), ...scene.noted('request-starved')]).toEqual([])
     expect(scene.state.waiting.size).toBe(0)
+  })
+
+  it('causes none with a request that it acknowledges while its peers time it', () => {
+    const scene = slowScene({ batchRequestsMax: 1 })
+    const [bait, ...backlog] = scene.signed(FAULTY_KEY, 10 * T)
+    for (const id of ['n2', 'n3']) scene.forward('n4', id, [bait!])
+    scene.execute([{ ...scene.signed(FAULTY_KEY)[0]!, ackedThrough: 10 * T }])
+    scene.cluster.pass(1)
+    scene.forward('n4', 'n1', backlog)
+    scene.cluster.pass(12 * T)
+    expect([...scene.noted('request-timed-out'), ...scene.noted('request-starved')]).toEqual([])
+    expect([scene.state.waiting.size, scene.state.waitingOf.size]).toEqual([0, 0])
+  })
+
+  it('gets one flow for the last writes of all idle clients', { tags: 'slow' }, () => {
+    const scene = slowScene({ batchRequestsMax: 1, batchBytesMax: 6_400 })
+    const writes = Array.from({ length: 4 * T }, (_, i) => scene.signed(3 + i, 2, 200)).flat()
+    for (const write of writes) {
+      scene.execute([write])
+      scene.cluster.pass(1)
+    }
+    // Twice, as a replica ignores the first late copy.
+    for (const _ of [1, 2]) scene.forward('n4', 'n1', writes)
+    const asked = scene.signed(MODEST_KEY, 1, 500)
+    scene.propose(scene.backups, asked)
+    scene.cluster.pass(T)
+    expect(scene.cluster.timesExecuted(asked[0]!)).toBe(1)
   })
 
   it('causes no timeout with a large request that takes one timeout to be ordered', () => {

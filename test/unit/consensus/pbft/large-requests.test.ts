@@ -153,10 +153,30 @@ describe('forwarded requests', () => {
         cluster.replica(id).step({ type: 'Propose', requests: [lost[at]!], forward: true })
       cluster.flights = []
       cluster.replica('n1').step({ type: 'Propose', requests: [other!] })
-      // Those of one flow are repeated one after the other.
-      cluster.pass(350)
+      // Without a reconnection, those of one flow are repeated one after the other.
+      cluster.pass(new Set(senders).size === senders.length ? 250 : 350)
       for (const request of lost) expect(cluster.timesExecuted(request)).toBe(1)
       for (const id of cluster.ids) expect(cluster.replica(id).core.state.view).toBe(0)
+    },
+  )
+
+  it.each([
+    [4, 130 * 1024],
+    [10, 1.2 * MIB],
+    [1_000, 100],
+  ])(
+    'are all forwarded again after a reconnection: %i of %i bytes',
+    { tags: 'slow' },
+    (count, bytes) => {
+      const cluster = new PbftCluster(4, DEFAULT_OPTIONS)
+      cluster.meet()
+      const [n3, lost] = [cluster.replica('n3'), requests(count, bytes)]
+      n3.step({ type: 'Propose', requests: lost, forward: true })
+      cluster.flights = []
+      n3.step({ type: 'Tick', now: n3.now, nextDeadline: null, isReconnected: true })
+      cluster.pass(10)
+      expect(n3.core.state.waiting.size).toBe(0)
+      expect(cluster.timesExecuted(lost.at(-1)!)).toBe(1)
     },
   )
 

@@ -63,9 +63,15 @@ describe('a batch', () => {
     expect(bytesOf({ time: 0, requests: batch })).toBe(3 * 2_000 + batch.length * 1_072)
   })
 
-  it('takes a large request of a new flow next, although small ones keep waiting', () => {
-    const large = asked(2, 1, 100_000)
-    expect(batchesOf([...many(1, 500), large], 2)[1]).toEqual([large])
+  it('takes a small request before the large ones of any number of flows', () => {
+    const [large, small] = [[1, 2, 3, 4].map((id) => asked(id, 1, 20_000)), asked(5, 1, 4_000)]
+    expect(batchesOf([...large, small], 1)[0]).toContain(small)
+  })
+
+  it('takes a large request within 32 KiB of small ones, although more keep waiting', () => {
+    const large = asked(2, 1, 1_000_000)
+    const taken = batchesOf([...many(1, 500, 1_024 - 32), large], 20).flat()
+    expect(taken.indexOf(large)).toBe(31)
   })
 
   it('takes a request in several flows at its earliest turn', () => {
@@ -88,7 +94,7 @@ describe('a batch', () => {
   })
 
   it('has at least one request, however large', () => {
-    const queue = [asked(1, 1, 100_000), asked(2, 1)]
+    const queue = [asked(1, 1, 100_000), asked(1, 2)]
     expect(cutBatch(queue, bounds, byClient()).batch).toEqual([queue[0]])
   })
 
