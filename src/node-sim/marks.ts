@@ -171,6 +171,7 @@ export const ADVERSARY_MARKS = {
     Object.keys(GATE).map((type) => [`mutated-${type}`, `the adversary sent a mutated ${type}`]),
   ),
   'signed-change-applied': 'a quorum of replicas changed the roles',
+  'epoch-end-hidden': "only the adversary's VIEW-CHANGE showed the last checkpoint of an epoch",
   'adversary-is-user': "the adversary's client key had permissions",
   'member-replaced': PBFT_NODE_MARKS['member-replaced'],
 } as const
@@ -181,6 +182,8 @@ export const STARVATION_MARKS = {
   'messages-replayed': 'a faulty replica replayed a message or its requests',
   'junk-ordered': 'a faulty primary ordered requests of its own',
   'backlog-sent': 'a faulty replica forwarded a backlog of its own requests',
+  'waiting-acknowledged': 'a faulty backup acknowledged a request that its peers were timing',
+  'last-writes-replayed': 'a faulty backup replayed the last writes of idle clients',
   'position-falsified': 'a faulty replica reported a false position',
   'primary-accused': 'a faulty backup left its view without a timeout',
 } as const

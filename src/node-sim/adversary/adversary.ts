@@ -12,7 +12,8 @@ import { encodeKeyChange } from '../../consensus/key-change.js'
 import { encodeVersion } from '../../consensus/machine-version.js'
 import { SUBJECTS, signVote } from '../../consensus/maintenance-vote.js'
 import { decodeMessage } from '../../consensus/pbft/codec.js'
-import type { Message } from '../../consensus/pbft/messages.js'
+import type { Checkpoint, Message } from '../../consensus/pbft/messages.js'
+import { quorum } from '../../consensus/pbft/quorum.js'
 import type { Cluster } from '../cluster.js'
 import type { Member } from '../member.js'
 import { Forger } from './forger.js'
@@ -22,6 +23,8 @@ import type { AdminChangeSigners } from './parties.js'
 /** The number of messages of each type that are kept for mutation. A random one is evicted. */
 const CORPUS_MAX = 24
 const BURST_MAX = 8
+/** Checkpoints are hidden for this many request timeouts, which is enough for a view change. */
+const HIDDEN_TIMEOUTS = 3
 
 type Send = (to: NodeId, bytes: Uint8Array) => void
 
@@ -36,6 +39,8 @@ export class Adversary {
   readonly #mutatedShare: number
   #controlled: { readonly member: Member; readonly forger: Forger; readonly send: Send } | null =
     null
+  /** While checkpoints are hidden: those seen, by index and sender, and when the hiding ends. */
+  #hidden: { readonly seen: Map<number, Map<NodeId, Checkpoint>>; endsAt: number } | null = null
 
   constructor(
     cluster: Cluster,
@@ -65,6 +70,7 @@ export class Adversary {
       this.#controlled = { member, forger, send }
       return (to, bytes) => {
         const message = this.#record(bytes)
+        if (this.#hides(message)) return
         if (message === null || !world.chance(this.#mutatedShare)) return send(to, bytes)
         this.#send([to], message, world.int(1, 2))
         if (world.chance(0.5)) send(to, bytes)
@@ -75,8 +81,48 @@ export class Adversary {
   /** Records what this correct member sends to the faulty one. */
   listenTo(member: Member): void {
     intercept(member, (send) => (to, bytes) => {
-      if (to === this.#controlled?.member.config.name) this.#record(bytes)
-      send(to, bytes)
+      const isHeard = to === this.#controlled?.member.config.name
+      const message = isHeard ? this.#record(bytes) : this.#hidden && decode(bytes)
+      if (!this.#hides(message)) send(to, bytes)
+      else if (isHeard && message?.type === 'Checkpoint') this.#showInViewChange(message)
+    })
+  }
+
+  /**
+   * Has the network lose the next checkpoints for a while. If a membership change follows, only the
+   * adversary can prove the end of the epoch, and it does so in a VIEW-CHANGE.
+   */
+  hideCheckpoints(): void {
+    this.#hidden = { seen: new Map(), endsAt: Number.POSITIVE_INFINITY }
+  }
+
+  #hides(message: Message | null): boolean {
+    const [{ world, plan }, hidden] = [this.#cluster, this.#hidden]
+    if (hidden === null) return false
+    if (message?.type !== 'Checkpoint' && message?.type !== 'StableCheckpoint') return false
+    const endsAt = world.now + HIDDEN_TIMEOUTS * plan.timing.electionTimeoutMs
+    hidden.endsAt = Math.min(hidden.endsAt, endsAt)
+    if (world.now >= hidden.endsAt) this.#hidden = null
+    return this.#hidden !== null
+  }
+
+  #showInViewChange(checkpoint: Checkpoint): void {
+    const cluster = this.#cluster
+    const { seen } = present(this.#hidden)
+    const { member, forger, send } = present(this.#controlled)
+    const { index: stable, epoch, sender } = checkpoint
+    const ofIndex = (seen.get(stable) ?? new Map<NodeId, Checkpoint>()).set(sender, checkpoint)
+    seen.set(stable, ofIndex)
+    const checkpoints = [...ofIndex.values()].slice(0, quorum(cluster.plan.members))
+    if (checkpoints.length < quorum(cluster.plan.members) || member.node === null) return
+    const view = member.node.replica.term + 1
+    const own = { epoch, sender: member.config.name, signature: EMPTY }
+    const message = { type: 'ViewChange', view, stable, checkpoints, prepared: [], ...own } as const
+    member.process?.after(0, () => {
+      const bytes = forger.encode(message)
+      if (bytes === null) return
+      for (const one of cluster.members) if (one !== member) send(one.config.name, bytes)
+      cluster.mark('epoch-end-hidden')
     })
   }
 

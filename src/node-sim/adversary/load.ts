@@ -219,6 +219,7 @@ export class AdversaryLoad {
       'a request succeeds',
       () => cluster.isOver || cluster.history.operations.ok > 0,
     )
+    if (cluster.world.chance(0.7)) this.#adversary.hideCheckpoints()
     const keys = await operator.orderKey(client, n)
     abandonMember(cluster, this.#faulty)
     this.#faulty.kill('process')

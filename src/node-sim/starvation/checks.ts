@@ -7,6 +7,7 @@ import type { Cluster } from '../cluster.js'
 import type { Member } from '../member.js'
 
 const POLL_INTERVAL_MS = 50
+const SMALL_BYTES_MAX = 4 * 1024
 /** The limit on resent messages per peer. The core allows 512 at once, and 800 more a second. */
 const RESENT_PER_SECOND_MAX = 2_000
 
@@ -14,6 +15,8 @@ const RESENT_PER_SECOND_MAX = 2_000
 // of importing the core's constants, so that a wrong constant fails the checks.
 /** A client broadcasts a request after half of its own timeout at the latest. */
 const CLIENT_BROADCAST = 2.5
+const BACKUP_BROADCAST = 3
+/** The limit for a small request. A larger one has twice the time. */
 const WORKING_PRIMARY = 3
 const IDLE_PRIMARY = 2
 const VIEW_CHANGE = 2
@@ -27,11 +30,7 @@ const OBSERVATION = 0.5
 export interface OutageConditions {
   /** The client talks to one backup only, which has to broadcast its requests. */
   readonly isThroughNode: boolean
-  /**
-   * Whether junk requests can saturate the links. A correct primary may then be rotated, and the
-   * timeout for a working primary may double.
-   */
-  readonly hasSlowLinks: boolean
+  readonly valueBytes: number
 }
 
 /**
@@ -39,9 +38,10 @@ export interface OutageConditions {
  * its view just in time, and then stalls for as long as it may. Each timeout doubles the next ones.
  */
 export function outageMsMax({ plan }: Cluster, conditions: OutageConditions): number {
-  const working = WORKING_PRIMARY * (conditions.hasSlowLinks ? 2 : 1)
+  const working = WORKING_PRIMARY * (conditions.valueBytes > SMALL_BYTES_MAX ? 2 : 1)
   // The client's wait overlaps with the first view change.
-  let timeouts = Math.max(CLIENT_BROADCAST, VIEW_CHANGE) + (conditions.isThroughNode ? working : 0)
+  let timeouts = Math.max(CLIENT_BROADCAST, VIEW_CHANGE)
+  if (conditions.isThroughNode) timeouts += BACKUP_BROADCAST
   for (let turn = 0; turn < faultsMax(plan.members); turn++) {
     if (turn > 0) timeouts += VIEW_CHANGE * 2 ** turn
     timeouts += Math.max(working, IDLE_PRIMARY * 2 ** turn) + MARGIN

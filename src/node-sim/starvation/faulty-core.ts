@@ -35,6 +35,8 @@ export class FaultyCore {
   readonly state: State
   /** A random sample of the messages that the core has received and sent. */
   readonly recorded: Message[] = []
+  /** The last request that the core has executed, for each session. */
+  readonly lastRequests: Map<number, Request> = new Map()
   readonly #world: World
   readonly #member: Member
   readonly #step: (input: Input<Message>) => Effects
@@ -67,6 +69,12 @@ export class FaultyCore {
     return requests
   }
 
+  /** Returns one valid request without an effect, in a further session that does not exist. */
+  request(session: number, seq: number, bytes: number, ackedThrough = 0): Request[] {
+    const fields = { session: JUNK_SESSION + session, seq, ackedThrough }
+    return signRequests(this.#client, [{ ...fields, command: new Uint8Array(bytes) }])
+  }
+
   /** Passes an input to the core in this tick or the next. No tactic delays it. */
   inject(input: Input<Message>): void {
     this.#after(0, () => this.#run(input))
@@ -96,6 +104,9 @@ export class FaultyCore {
 
   #run(input: Input<Message>): Effects {
     return this.#step(input).flatMap((effect) => {
+      if (effect.type === 'Apply')
+        for (const request of effect.entries.flatMap(({ requests }) => requests))
+          this.lastRequests.set(request.session, request)
       if (effect.type !== 'Send') return effect
       this.#record(effect.message)
       let [message, ms] = [effect.message, 0]

@@ -6,6 +6,7 @@ import { randomBytes } from 'node:crypto'
 import { inspect } from 'node:util'
 import { present } from '../../base/assert.js'
 import { EtcdClient } from '../../client/etcd/client.js'
+import type { Request } from '../../consensus/contract.js'
 import { pbft } from '../../consensus/pbft/index.js'
 import { faultsMax } from '../../consensus/pbft/quorum.js'
 import { nodeSuite } from '../../crypto/node.js'
@@ -31,10 +32,14 @@ const MBIT_PER_PEER_MIN = 2
  * within 1.5 s of its relay, which takes this bandwidth.
  */
 const MBIT_PER_FLOW = 0.7
+/** The idle clients' last writes together take a primary this long to propose. */
+const LAST_WRITES_MS = 6_000
 /** Each replica's memory: enough for the log to have its default limits. */
 const MEMORY_BYTES = 4 * 1024 ** 3
 
 interface Scene extends OutageConditions {
+  /** Whether junk requests can saturate the links. A correct primary may then be rotated. */
+  readonly hasSlowLinks: boolean
   /** The position of the first faulty replica in the order of primaries. Any others follow it. */
   readonly firstFaulty: number
   /** The bandwidth of each replica's uplink, divided by the number of its peers. */
@@ -43,7 +48,8 @@ interface Scene extends OutageConditions {
   readonly slowdown: number
   /** The number of writes before the attack, which give faulty replicas entries to request. */
   readonly earlierWrites: number
-  readonly valueBytes: number
+  /** The number of clients that write once before the attack. Fast links would make that costly. */
+  readonly idleClients: number
 }
 
 export class Starvation {
@@ -53,6 +59,7 @@ export class Starvation {
   readonly #correct: readonly Member[]
   readonly #faulty: readonly Member[]
   readonly #cores = new Map<Member, FaultyCore>()
+  #lastWrites: readonly Request[] = []
 
   constructor(cluster: Cluster, struck: Map<string, number>, replacements: Replacements) {
     const { members, world } = cluster
@@ -66,6 +73,7 @@ export class Starvation {
       earlierWrites: cluster.one(4, 20, 60),
       isThroughNode: world.chance(0.25),
       valueBytes: cluster.one(0, 0, 0, 6_000),
+      idleClients: mbitPerPeer <= 6 && world.chance(0.4) ? 24 : 0,
     }
     world.tell(() => JSON.stringify(scene))
     this.#cluster = cluster
@@ -116,11 +124,10 @@ export class Starvation {
   async #start(): Promise<ModestClient> {
     const cluster = this.#cluster
     const { world, network } = cluster
-    const { mbitPerPeer, slowdown, earlierWrites, isThroughNode, valueBytes } = this.#scene
-    const uplinkBytesPerMs = mbitPerPeer * BYTES_PER_MS_PER_MBIT * (cluster.members.length - 1)
+    const { slowdown, earlierWrites, isThroughNode, valueBytes } = this.#scene
     cluster.healedAt = world.now
     for (const member of cluster.members) {
-      network.uplinks.set(member.machine, new Uplink(world, uplinkBytesPerMs))
+      network.uplinks.set(member.machine, new Uplink(world, this.#uplinkBytesPerMs))
       member.memoryBytes = MEMORY_BYTES
       member.isByzantine = this.#faulty.includes(member)
       member.start()
@@ -139,7 +146,40 @@ export class Starvation {
         return (await write(cluster, '/earlier', (value) => client.put('/earlier', value))) ?? true
       })
     await cluster.until('all replicas run', () => cluster.members.every(({ node }) => node))
+    if (this.#scene.idleClients > 0) await this.#writeOnce()
     return new ModestClient(cluster, (key, value) => client.put(key, value.padEnd(valueBytes)))
+  }
+
+  get #uplinkBytesPerMs(): number {
+    return this.#scene.mbitPerPeer * BYTES_PER_MS_PER_MBIT * (this.#cluster.members.length - 1)
+  }
+
+  /** Has each idle client write one value, which the faulty replicas keep. */
+  async #writeOnce(): Promise<void> {
+    const cluster = this.#cluster
+    const { idleClients, mbitPerPeer } = this.#scene
+    const bytes = (LAST_WRITES_MS * mbitPerPeer * BYTES_PER_MS_PER_MBIT) / idleClients
+    for (let i = 0; i < idleClients; i++) {
+      const client = await cluster.loadedQuorate(
+        'idle',
+        undefined,
+        nodeSuite.signer(randomBytes(32)),
+      )
+      await cluster.until('a write succeeds', async () => {
+        const put = (value: string) => client.put('/idle', value.padEnd(bytes))
+        return (await write(cluster, '/idle', put)) ?? true
+      })
+      client.close()
+    }
+    const [core] = this.#cores.values()
+    const requests = [...present(core).lastRequests.values()]
+    this.#lastWrites = requests.filter(({ command }) => command.length >= bytes)
+    // Use up the one late copy that a replica ignores, so that later replays arrive at full speed.
+    const victims = this.#correct.map(({ config }) => config.name)
+    for (const request of this.#lastWrites) {
+      present(core).send(victims, { type: 'Forward', requests: [request] })
+      await cluster.sleep((1.1 * victims.length * bytes) / this.#uplinkBytesPerMs)
+    }
   }
 
   /** Draws new tactics for the faulty replicas, and returns a function that ends them. */
@@ -156,6 +196,8 @@ export class Starvation {
       core.tactics = drawn.map(({ mark, create }) =>
         create({
           ...{ cluster, core, victims, requestBytesMax },
+          uplinkBytesPerMs: this.#uplinkBytesPerMs,
+          lastWrites: this.#lastWrites,
           acted: () => cluster.mark(mark),
           describe: (parameters) =>
             world.tell(

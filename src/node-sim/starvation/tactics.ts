@@ -6,6 +6,7 @@ import type { Request } from '../../consensus/contract.js'
 import type { NodeId } from '../../consensus/ids.js'
 import { FORWARD_REQUESTS_MAX } from '../../consensus/pbft/codec.js'
 import { GATE, type Message, type Status } from '../../consensus/pbft/messages.js'
+import { bytesOf } from '../../consensus/pbft/requests/size.js'
 import { isPrimary, primary } from '../../consensus/pbft/state.js'
 import { sizeOf } from '../../consensus/request-size.js'
 import type { Cluster } from '../cluster.js'
@@ -19,8 +20,11 @@ const JUNK_BYTES = [16, 1_000, 3_900, 20_000, 150_000, 1_400_000]
 /** Limits per tactic and round. They only keep a run cheap. */
 const FLOOD_MS_MAX = 1_000
 const BACKLOG_BYTES_MAX = 4_000_000
+const FED_BYTES_MAX = 6_000_000
 const REPLAYED_BYTES_MAX = 2_000_000
 const FORWARD_BYTES_MAX = 500_000
+/** A backlog is forwarded at this share of the uplink's rate, so that other messages still pass. */
+const UPLINK_SHARE = 0.9
 
 export interface Attacker {
   readonly cluster: Cluster
@@ -28,6 +32,9 @@ export interface Attacker {
   readonly victims: readonly NodeId[]
   /** The largest request that the links can carry in time (docs/sizing.md#network). */
   readonly requestBytesMax: number
+  readonly uplinkBytesPerMs: number
+  /** The last write of each idle client. The replicas have already ignored one late copy. */
+  readonly lastWrites: readonly Request[]
   readonly acted: () => void
   readonly describe: (parameters: object) => void
 }
@@ -46,6 +53,8 @@ export const TACTICS: readonly TacticKind[] = [
   { mark: 'messages-delayed', share: 0.4, create: delayMessages },
   { mark: 'messages-replayed', share: 0.4, create: replay },
   { mark: 'backlog-sent', share: 0.5, create: sendBacklog },
+  { mark: 'waiting-acknowledged', share: 0.4, create: acknowledgeWaiting },
+  { mark: 'last-writes-replayed', share: 0.7, create: replayLastWrites },
   { mark: 'position-falsified', share: 0.5, create: reportFalsePositions },
   { mark: 'primary-accused', share: 0.4, create: accusePrimary },
 ]
@@ -148,6 +157,72 @@ function sendBacklog(attacker: Attacker): Tactic {
       core.send(to, { type: 'Forward', requests: core.junk(count, bytes, perSignature) })
       acted()
     }),
+  }
+}
+
+/**
+ * The faulty backup keeps a backlog of acknowledged requests at the primary. It also gives the
+ * backups requests, and acknowledges each through the primary while they time it.
+ */
+function acknowledgeWaiting(attacker: Attacker): Tactic {
+  const { cluster, core, victims, acted } = attacker
+  const bytes = cluster.one(16, 16, 5_000)
+  // The backlog has the first session. Each later request has its own.
+  const first = cluster.world.int(1, 2 ** 30)
+  let [session, seq] = [first, 0]
+  attacker.describe({ bytes })
+  const backlog = feedPrimary(attacker, () => core.request(first, ++seq, 20_000))
+  const acknowledge = every(cluster, 400, () => {
+    const leader = primary(core.state)
+    const backups = victims.filter((id) => id !== leader)
+    core.send(backups, { type: 'Forward', requests: core.request(session, 1, bytes) })
+    core.send([leader], { type: 'Forward', requests: core.request(session++, 1e6 + 1, 16, 1e6) })
+    acted()
+  })
+  return {
+    tick: () => {
+      if (!core.state.active || !victims.includes(primary(core.state))) return
+      acknowledge()
+      backlog()
+    },
+  }
+}
+
+/** The faulty backup forwards the last write of each idle client, which nothing has acknowledged. */
+function replayLastWrites(attacker: Attacker): Tactic {
+  const { core, victims, lastWrites, acted } = attacker
+  const left = [...lastWrites]
+  const feed = feedPrimary(attacker, () => {
+    if (left.length > 0) acted()
+    return left.splice(0, 1)
+  })
+  return {
+    tick: () => {
+      if (core.state.active && victims.includes(primary(core.state))) feed()
+    },
+  }
+}
+
+/**
+ * Returns a tick handler that forwards requests to the primary faster than it can propose them, and
+ * votes against it.
+ */
+function feedPrimary(
+  { cluster: { world }, core, uplinkBytesPerMs }: Attacker,
+  next: () => Request[],
+): () => void {
+  let [dueAt, bytes] = [world.now, 0]
+  return () => {
+    dueAt = Math.max(dueAt, world.now - 20)
+    while (dueAt <= world.now && bytes < FED_BYTES_MAX) {
+      const requests = next()
+      if (requests.length === 0) return
+      core.send([primary(core.state)], { type: 'Forward', requests })
+      core.state.tenure.isOver = true
+      const size = bytesOf({ time: 0, requests })
+      bytes += size
+      dueAt += size / (UPLINK_SHARE * uplinkBytesPerMs)
+    }
   }
 }
 
