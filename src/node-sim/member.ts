@@ -17,7 +17,6 @@ import { type Runtime, SimProcess } from './runtime.js'
 
 /** A fixed, small memory limit. It keeps the log at its minimum of 4 MiB on every host. */
 const MEMORY_BYTES = 64 * 1024 * 1024
-const VIEW_TIMEOUTS: readonly unknown[] = ['request-timed-out', 'view-change-timed-out']
 /** The documented maximum time from SIGTERM to the exit. */
 const STOP_MS_MAX = 10_000
 const HASH_MS = 60
@@ -65,8 +64,6 @@ export class Member {
   powerLosses = 0
   /** The number of leadership transfers that this member's slow syncs have caused. */
   slowDiskTransfers = 0
-  /** PBFT only: how often a timeout has made this replica leave a view. */
-  viewTimeouts = 0
   error: NodeError | null = null
   #stopping = new AbortController()
   readonly #runtime: Runtime
@@ -204,7 +201,6 @@ export class Member {
       info: (fields, message) => {
         tell(fields, message)
         if ('detail' in fields && fields.detail === 'slow-disk') this.slowDiskTransfers++
-        if ('event' in fields && VIEW_TIMEOUTS.includes(fields.event)) this.viewTimeouts++
         const isNameless = 'subject' in fields && 'user' in fields && fields.user === ''
         if (isNameless && this.config.users?.rootPassword !== undefined)
           fail(new Violation('audit', `${this.label} names no user: ${JSON.stringify(fields)}`))

@@ -79,23 +79,19 @@ export class Overload {
     const writers = await this.#connect()
     const normalMs = await this.#smallWriteMs(writers)
     const [terms, bytesBefore, revision] = [this.#terms(), this.#sentBytes(), this.#revision()]
-    const protocolBytesBefore = this.#voteBytes() + this.#rotationBytes()
+    const voteBytesBefore = this.#voteBytes()
 
     const settledMs = Math.max(SETTLED_MS, SETTLED_VALUES * writers.length * this.#valueMs)
     const loadMs = forMs + settledMs - SETTLED_MS
     const writes = await this.#offer(writers, loadMs)
     await cluster.sleep(RECOVERY_MS)
     const [sentBytes, committed] = [this.#sentBytes() - bytesBefore, this.#revision() - revision]
-    const protocolBytes = this.#voteBytes() + this.#rotationBytes() - protocolBytesBefore
+    const voteBytes = this.#voteBytes() - voteBytesBefore
     const afterMs = await this.#smallWriteMs(writers)
 
-    this.#check(
-      'keeps-leader',
-      this.#terms() === terms,
-      `terms or timeouts ${terms}, then ${this.#terms()}`,
-    )
+    this.#check('keeps-leader', this.#terms() === terms, `terms ${terms}, then ${this.#terms()}`)
     this.#checkThroughput(writes, settledMs, loadMs)
-    this.#checkBytes(writes, committed, sentBytes - protocolBytes)
+    this.#checkBytes(writes, committed, sentBytes - voteBytes)
     const latencies = `a small write took ${normalMs} ms before the load, and ${afterMs} ms after it`
     this.#check('drains', afterMs <= 2 * normalMs + 200, latencies)
   }
@@ -200,30 +196,13 @@ export class Overload {
     return indices * ((n - 1) ** 2 + n * (n - 1)) * VOTE_BYTES
   }
 
-  /**
-   * Returns the bytes of values that PBFT's view changes must resend. On a saturated link, each
-   * view change abandons a proposal in flight, and each backup forwards a waiting value to the new
-   * primary.
-   */
-  #rotationBytes(): number {
-    const { members, plan } = this.#cluster
-    if (plan.protocol !== 'pbft') return 0
-    const views = Math.min(...members.map(({ node }) => node?.replica.term ?? 0))
-    return views * 2 * (members.length - 1) * this.#scene.valueBytes
-  }
-
   #revision(): number {
     return Math.max(...this.#cluster.members.map(({ node }) => node?.replica.kv?.revision ?? 0))
   }
 
-  /**
-   * Returns a text that changes if a leader is deposed. For Raft it is the terms, less the
-   * transfers away from a slow disk. For PBFT it is the counts of timeouts, as replicas may agree
-   * to rotate a primary on a saturated link.
-   */
+  /** Returns the terms or views, less the transfers away from a leader with a slow disk. */
   #terms(): string {
-    const { members, plan } = this.#cluster
-    if (plan.protocol === 'pbft') return members.map((one) => one.viewTimeouts).join()
+    const { members } = this.#cluster
     const transfers = members.reduce((sum, one) => sum + one.slowDiskTransfers, 0)
     return members.map(({ node }) => (node?.replica.term ?? 0) - transfers).join()
   }

@@ -35,10 +35,8 @@ export function drawScenario(cluster: Cluster): OverloadScenario {
     const ms = bytes / capacityOf(cluster, speeds)
     if (ms < VALUE_MS_MIN || bytes / speeds.diskBytesPerMs > DISK_MS_MAX) return false
     if (cluster.plan.protocol === 'raft') return atOnce * ms <= VALUES_MS_MAX
-    // A value is on the primary's disk before it is sent, and on the backups' before they vote.
-    const transferMs = ((cluster.members.length - 1) * bytes) / speeds.uplinkBytesPerMs
-    const orderingMs = transferMs + (2 * bytes) / speeds.diskBytesPerMs
-    return atOnce * orderingMs <= VALUES_MS_MAX && ms <= PBFT_VALUE_MS_MAX
+    // The primary sends nothing until the first value is on its disk.
+    return atOnce * ms + bytes / speeds.diskBytesPerMs <= VALUES_MS_MAX && ms <= PBFT_VALUE_MS_MAX
   })
   return {
     ...speeds,

@@ -49,7 +49,7 @@ async function started(cluster: Cluster, mbit: number) {
 describe('on a saturated link', { tags: ['slow'] }, () => {
   const offer = (
     protocol: Protocol,
-    scene: Pick<OverloadScenario, 'valueBytes' | 'target' | 'load'>,
+    scene: Pick<OverloadScenario, 'valueBytes' | 'target' | 'load'> & Partial<OverloadScenario>,
   ) =>
     simulated(planOf(protocol), async (cluster) => {
       const speeds = { uplinkBytesPerMs: 1_250, diskBytesPerMs: 200_000 }
@@ -65,6 +65,11 @@ describe('on a saturated link', { tags: ['slow'] }, () => {
 
   it('PBFT sends each batch once', () =>
     offer('pbft', { valueBytes: 150_000, target: 'all', load: 2 }))
+
+  it('PBFT keeps its primary with large values on slow disks', () => {
+    const speeds = { uplinkBytesPerMs: 2_500, diskBytesPerMs: 2_000 }
+    return offer('pbft', { ...speeds, valueBytes: 500_000, target: 'all', load: 2 })
+  })
 
   it.each([
     ['a follower whose responses come in bursts detects the overload', 'raft', 113100017],
