@@ -5,6 +5,7 @@
 import { randomBytes } from 'node:crypto'
 import { parseArgs } from 'node:util'
 import { seededRandom } from '../dist/base/random.js'
+import { EtcdClient } from '../dist/client/etcd/client.js'
 import { pbft } from '../dist/consensus/pbft/index.js'
 import { nodeSuite } from '../dist/crypto/node.js'
 import { Cluster } from '../dist/node-sim/cluster.js'
@@ -29,14 +30,24 @@ const BASELINE_MS = 3_000
 const TRIAL_MS = 30_000
 /** A faulty backup has no trial, so a shorter time shows its effect. */
 const BACKUP_MS = 10_000
+const LARGE = { bytes: 20_000 }
 const NEVER = Number.POSITIVE_INFINITY
 
 const silence = () => ({ sendDelay: () => NEVER })
 
-const delay = (ms) => (core) => ({
-  inputDelay: ({ type, message }) =>
-    core.state.primary !== null && (type === 'Propose' || message?.type === 'Forward') ? ms : 0,
-})
+/** Delays all requests, or only those that `backup` has forwarded, whoever relays them. */
+const delay = (ms, backup) => (core) => {
+  const sessions = new Set()
+  return {
+    inputDelay: ({ type, from, message }) => {
+      if (core.state.primary === null || (type !== 'Propose' && message?.type !== 'Forward'))
+        return 0
+      if (backup === undefined) return ms
+      if (from === backup) for (const { session } of message.requests) sessions.add(session)
+      return message?.requests.some(({ session }) => sessions.has(session)) ? ms : 0
+    },
+  }
+}
 
 /** 50 requests a second, which is more than the clients write. */
 const junk = (core) => {
@@ -69,14 +80,40 @@ const falseLag = (core) => ({
   },
 })
 
+/** A backlog of acknowledged requests for the primary, and requests for the backups to time. */
+const acknowledging = (core) => {
+  let [ticks, seq] = [0, 0]
+  const forward = (to, requests) => core.send(to, { type: 'Forward', requests })
+  return {
+    tick: () => {
+      if (ticks % 20 === 0) {
+        forward(['n2', 'n3'], core.request(1 + ticks, 1, 16))
+        forward(['n1'], core.request(1 + ticks, 1e6 + 1, 16, 1e6))
+      }
+      if (++ticks > 20 && ticks < 150) forward(['n1'], core.request(1, ++seq, 220_000))
+      core.state.tenure.isOver = true
+    },
+  }
+}
+
+/** The faulty replica, what it does, and how the light client writes if not as usual. */
 const SCENES = [
-  ['n1', 'is a silent primary', silence],
-  ['n1', 'is a primary that orders nothing', delay(NEVER)],
-  ['n1', 'is a primary that orders only junk', delay(NEVER), junk],
-  ['n1', 'orders junk, and other requests 3.2 s late', delay(3_200), junk],
-  ['n1', 'orders junk, and other requests 1.1 s late', delay(1_100), junk],
-  ['n4', 'is a backup that sends one peer 2,000 requests', backlog],
-  ['n4', 'is a backup that reports a false lag 200 times a second', falseLag],
+  ['n1', 'is a silent primary', [silence]],
+  ['n1', 'is a primary that orders nothing', [delay(NEVER)]],
+  ['n1', 'is a primary that orders only junk', [delay(NEVER), junk]],
+  ['n1', 'orders junk, and other requests 3.2 s late', [delay(3_200), junk]],
+  ['n1', 'orders junk, and other requests 1.1 s late', [delay(1_100), junk]],
+  ['n1', 'orders only junk, and the writes have 20 KB', [delay(NEVER), junk], LARGE],
+  ['n1', 'orders junk, and writes of 20 KB 5.5 s late', [delay(5_500), junk], LARGE],
+  [
+    'n1',
+    "does so to the writes at one backup's etcd API",
+    [delay(5_500, 'n2'), junk],
+    { ...LARGE, isThroughNode: true },
+  ],
+  ['n4', 'is a backup that acknowledges requests while they wait', [acknowledging]],
+  ['n4', 'is a backup that sends one peer 2,000 requests', [backlog]],
+  ['n4', 'is a backup that reports a false lag 200 times a second', [falseLag]],
 ]
 
 /** Resolves when all replicas run, with the state of each core and the faulty one. */
@@ -103,7 +140,7 @@ async function start(cluster, replacements, faultyName) {
   return started
 }
 
-async function measure(cluster, replacements, [name, title, ...tactics], forMs) {
+async function measure(cluster, replacements, [name, title, tactics, writes = {}], forMs) {
   const { world } = cluster
   const { states, faulty } = await start(cluster, replacements, name)
   const connect = async (machine) => {
@@ -112,7 +149,10 @@ async function measure(cluster, replacements, [name, title, ...tactics], forMs) 
     await cluster.until('a write succeeds', () => client.put('/first', ''))
     return client
   }
-  const [busy, light] = [await connect('busy'), await connect('modest')]
+  const busy = await connect('busy')
+  const light = writes.isThroughNode
+    ? new EtcdClient({ endpoints: [cluster.members[1].endpoint], dial: cluster.dialFrom('modest') })
+    : await connect('modest')
   let written = 0
   const write = () =>
     busy.put('/busy', BUSY_VALUE).then(
@@ -121,7 +161,9 @@ async function measure(cluster, replacements, [name, title, ...tactics], forMs) 
     )
   const keepWriting = () => write().then(keepWriting)
   for (let i = 0; i < BUSY_WRITERS; i++) void keepWriting()
-  const modest = new ModestClient(cluster, (key, value) => light.put(key, value))
+  const modest = new ModestClient(cluster, (key, value) =>
+    light.put(key, value.padEnd(writes.bytes ?? 0)),
+  )
   const modestWrites = modest.run(NEVER)
   await cluster.sleep(WARM_UP_MS)
   written = 0
@@ -141,6 +183,8 @@ async function measure(cluster, replacements, [name, title, ...tactics], forMs) 
   const ms = world.now - beganAt
   const percent = Math.round((100 * written) / (usualPerMs * ms))
   const viewEnded = correct.view === 0 ? 'no' : `after ${seconds(ms)}`
+  // An outage that would last for the whole tenure ends with the measurement.
+  if (correct.view === 0 && writes.isThroughNode) faulty.tactics = []
   await modest.served()
   modest.stop()
   await modestWrites
