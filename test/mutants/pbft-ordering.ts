@@ -132,8 +132,8 @@ export const BUGS: Bugs = {
   },
   'pbft-answered-takes-the-clients-room': {
     file: 'consensus/pbft/requests/quota.ts',
-    find: '  if (isAnswered(s, request)) return ANSWERED\n',
-    replace: '',
+    find: 'request.seq <= (s.answered.get(sessionKey(request)) ?? 0)',
+    replace: 'false',
     why: "Repeated old requests count towards a client's quota, so anybody who recorded them can block the client.",
     caughtBy: {
       test: {
