@@ -60,5 +60,6 @@ export const HASH_KV = unaryMethod(MaintenanceDefinition, maintenance.hashKV)
 export const DEFRAGMENT = unaryMethod(MaintenanceDefinition, maintenance.defragment)
 export const MOVE_LEADER = unaryMethod(MaintenanceDefinition, maintenance.moveLeader)
 export const SNAPSHOT = streamMethod(MaintenanceDefinition, maintenance.snapshot)
-/** A Quorate extension, which etcd does not have. */
+/** Quorate's extensions, which etcd does not have. */
+export const NODE_STATUS = unaryMethod(QuorateDefinition, QuorateDefinition.methods.status)
 export const REPORT_BACKUP = unaryMethod(QuorateDefinition, QuorateDefinition.methods.reportBackup)

@@ -3,11 +3,11 @@
  * revisions that the watch has passed, so the watch would silently skip their changes. A response
  * header only raises a suspicion, because members lag and one cluster can report several ids.
  */
-import type { Member, ResponseHeader } from '../../gen/etcd/api/etcdserverpb/rpc.js'
+import type { ResponseHeader } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { ClientError } from '../errors.js'
 import { rangeRequest } from '../kv.js'
 import type { Calls } from './calls.js'
-import { MEMBER_LIST, RANGE } from './methods.js'
+import { MEMBER_LIST, NODE_STATUS, RANGE } from './methods.js'
 
 /** The pause after a check that has failed, e.g. for lack of a quorum. */
 const RETRY_MS = 500
@@ -64,20 +64,29 @@ export class RestoreDetector {
     // A linearizable read returns every revision that has existed, even at a member that lags.
     const read = behind && calls.at(endpoint, RANGE, rangeRequest(behind.key, { countOnly: true }))
     const current = (await read?.catch(unlessTransient))?.header?.revision
-    const hasOtherId = round.some(({ former }) => former !== null)
-    const list = hasOtherId ? calls.at(endpoint, MEMBER_LIST, { linearizable: false }) : null
-    const members = (await list?.catch(unlessTransient))?.members ?? []
-    return round.map((one) => one.revision > (current ?? one.revision) || isReplaced(one, members))
+    const replaced = await this.#replaced(endpoint, round)
+    return round.map((one) => one.revision > (current ?? one.revision) || replaced.has(one))
   }
-}
 
-/**
- * Whether a new cluster id stands for a new cluster. It does not if the members merely derive
- * different ids from their own lists of peer addresses, or gateways from their own keys.
- */
-function isReplaced({ header, former }: Suspicion, members: readonly Member[]): boolean {
-  if (former === null || members.some(({ name }) => GATEWAY_NAME.test(name))) return false
-  return former.memberId === header.memberId || !members.some(({ ID }) => ID === former.memberId)
+  /**
+   * Returns the suspicions whose new cluster id stands for a new cluster. Members derive that id from
+   * their own lists of peer addresses, so the watch's former member must be missing too. Over PBFT
+   * not even that is proof: a replica derives the id at each startup, and a gateway from its key.
+   */
+  async #replaced(endpoint: string, round: readonly Suspicion[]): Promise<Set<Suspicion>> {
+    const moved = round.filter(({ former }) => former !== null)
+    if (moved.length === 0) return new Set()
+    const request = { linearizable: false }
+    const list = await this.#calls.at(endpoint, MEMBER_LIST, request).catch(unlessTransient)
+    if (list === null || list.members.some(({ name }) => GATEWAY_NAME.test(name))) return new Set()
+    const replaced = moved.filter(
+      ({ former }) => !list.members.some(({ ID }) => ID === former?.memberId),
+    )
+    if (replaced.length === 0) return new Set()
+    // etcd rejects this method.
+    const status = await this.#calls.at(endpoint, NODE_STATUS, {}).catch(unlessTransient)
+    return new Set(status?.protocol === 'pbft' ? [] : replaced)
+  }
 }
 
 /** Returns null if the cluster rejects the request, which a retry would not change. */

@@ -90,24 +90,30 @@ describe('a watch that resumes below its revision', () => {
 
 describe('a watch that resumes under another cluster id', () => {
   it.each([
-    ['has other members', OTHER, listOf('8', '9')],
-    ['was forced from its member', { ...OTHER, memberId: '1' }, listOf('1')],
-  ])('ends, and delivers no event, if the cluster %s', async (_, ids, list) => {
+    ['Raft', () => ({ protocol: 'raft' })],
+    ['etcd', () => Promise.reject(new RpcError(Code.UNIMPLEMENTED, 'unknown service'))],
+  ])('ends, and delivers no event, if %s has other members', async (_, status) => {
     const { outcomes, serve, moveTo, last } = watching()
-    serve(() => list)
-    await moveTo(ids, 90)
+    serve((method) => (method === 'Status' ? status() : listOf('8', '9')))
+    await moveTo(OTHER, 90)
     last().put('a', 60)
     await elapse(0)
     expect(outcomes).toEqual(BOTH_ENDED)
   })
 
+  const gateway = { ID: '8', name: gatewayIdentity('id', new Uint8Array(32)).name }
+  const denied = () => Promise.reject(new RpcError(Code.PERMISSION_DENIED, 'denied'))
+
   it.each([
-    ['a member of the same cluster', listOf('1', '8')],
-    ['a gateway', { members: [{ ID: '8', name: gatewayIdentity('id', new Uint8Array(32)).name }] }],
-  ])('misses no event at %s', async (_, list) => {
+    ['a member of the same cluster', OTHER, 'raft', () => listOf('1', '8')],
+    ['its own member', { ...OTHER, memberId: '1' }, 'raft', () => listOf('1', '8')],
+    ['a gateway', OTHER, '', () => ({ members: [gateway] })],
+    ['a PBFT replica, after its own was removed', OTHER, 'pbft', () => listOf('8', '9')],
+    ['a server that withholds the member list', OTHER, '', denied],
+  ])('misses no event at %s', async (_, ids, protocol, list) => {
     const { outcomes, serve, moveTo, last } = watching()
-    serve(() => list)
-    await moveTo(OTHER, 90)
+    serve((method) => (method === 'Status' ? { protocol } : list()))
+    await moveTo(ids, 90)
     last().put('a', 60)
     await elapse(0)
     expect(last().creates.map(({ startRevision }) => startRevision)).toEqual([51])
