@@ -282,7 +282,7 @@ interface Renewal {
   readonly at?: { readonly endpoint: string; readonly observer: CallObserver }
 }
 
-/** Sends one keep-alive request, after a login if that is needed, without retries. */
+/** Makes one attempt to renew a lease, after a login if that is needed. */
 async function keepAlive(
   calls: Calls,
   id: string,
@@ -292,16 +292,21 @@ async function keepAlive(
   const stopWaiting = onSilent && calls.channels.wait(endpoint, { onSilent })
   const silent = setTimeout(() => calls.wasSilent(endpoint), silentMs)
   const endsAt = performance.now() + timeoutMs
-  let loginError: unknown = null
+  const send = () => sendKeepAlive(calls, id, { endpoint, observer: at?.observer, endsAt })
   try {
-    // Send the request even if the login fails, because etcd renews a lease without a token.
-    if (calls.needsLogin)
-      await calls.loggedIn(endpoint, timeoutMs).catch((error: unknown) => {
-        loginError = error
-      })
-    return await sendKeepAlive(calls, id, { endpoint, observer: at?.observer, endsAt })
-  } catch (error) {
-    throw loginError ?? error
+    if (!calls.needsLogin) return await send()
+    // Send the request even if the login fails or is slow: etcd renews a lease without a token.
+    const login = calls.loggedIn(endpoint, timeoutMs)
+    const isLate = await new Promise<boolean>((resolve) => {
+      const inTime = (): void => resolve(false)
+      login.then(inTime, inTime)
+      setTimeout(resolve, silentMs / 2, true).unref()
+    })
+    return await send().catch(async (error: unknown) => {
+      await login
+      if (isLate) return send()
+      throw error
+    })
   } finally {
     stopWaiting?.()
     clearTimeout(silent)

@@ -291,6 +291,39 @@ describe('with a user', () => {
     expect(tokens()).toEqual([undefined, 'token 1'])
   })
 
+  it('a lease is renewed while logins get no response', async () => {
+    const { client, server, open } = scripted({ user })
+    server.respond = (method) =>
+      method === 'LeaseGrant' ? { ID: '1', TTL: 10, error: '' } : undefined
+    const lease = await client.lease(10)
+    // The token expires, and the next login waits behind those of other clients.
+    server.respond = (method) =>
+      method === 'Authenticate'
+        ? new Promise(() => {})
+        : Promise.reject(new RpcError(Code.UNAUTHENTICATED, EXPIRED))
+    client.get('k').catch(() => {})
+    for (let i = 0; i < 200; i++, await elapse(100))
+      for (const stream of open()) {
+        stream.respond(1, { TTL: 10 } as object)
+        stream.end()
+      }
+    expect(lease.lost.aborted).toBe(false)
+  })
+
+  it('a renewal that is denied during a slow login is sent again with the token', async () => {
+    const { client, server, last } = scripted({ user, attemptTimeoutMs: 2 * PAUSE_MS })
+    const login = new Promise((resolve) => setTimeout(resolve, 1.5 * PAUSE_MS, { token: 'late' }))
+    server.respond = (method) => (method === 'Authenticate' ? login : undefined)
+    const renewal = client.keepAliveOnce('1')
+    await elapse(PAUSE_MS)
+    last().end(Code.PERMISSION_DENIED, 'etcdserver: permission denied')
+    await elapse(PAUSE_MS / 2)
+    expect(last().options.metadata?.token).toBe('late')
+    last().respond(1, { TTL: 10 } as object)
+    last().end()
+    expect(await renewal).toMatchObject({ TTL: 10 })
+  })
+
   it.each([
     [Code.UNKNOWN, 'etcdserver: too many requests'],
     [Code.UNKNOWN, 'context deadline exceeded'],
