@@ -3,7 +3,7 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { Request } from '../../../../src/consensus/contract.js'
 import { cutBatch, type Flows } from '../../../../src/consensus/pbft/requests/queue.js'
-import { bytesOf } from '../../../../src/consensus/pbft/requests/size.js'
+import { bytesOf, manifestBytes } from '../../../../src/consensus/pbft/requests/size.js'
 
 const bounds = { batchRequestsMax: 32, batchBytesMax: 32_000 }
 
@@ -61,6 +61,17 @@ describe('a batch', () => {
     const { batch } = cutBatch(queue, bounds, byClient())
     expect(new Set(batch.map(({ session }) => session)).size).toBe(3)
     expect(bytesOf({ time: 0, requests: batch })).toBe(3 * 2_000 + batch.length * 1_072)
+  })
+
+  it('is full, with each manifest once, if the requests of several clients arrived in turns', () => {
+    const manifests = [0, 1, 2].map((client) => new Uint8Array(2_000).fill(client))
+    const queue = many(0, 60).map((_, i) => ({
+      ...asked(1 + (i % 3), i, 1_000),
+      manifest: manifests[i % 3]!,
+    }))
+    const { batch } = cutBatch(queue, bounds, byClient())
+    expect(manifestBytes(batch)).toBe(3 * 2_000)
+    expect(batch.length).toBe(Math.floor((bounds.batchBytesMax - 3 * 2_000) / 1_072))
   })
 
   it('takes a small request before the large ones of any number of flows', () => {
