@@ -11,7 +11,9 @@ import {
   type Usage,
 } from '../../base/fair-quota.js'
 import type { Request } from '../../consensus/contract.js'
+import { DEFAULT_OPTIONS } from '../../consensus/pbft/options.js'
 import { clientOf } from '../../consensus/pbft/requests/quota.js'
+import { isLarge } from '../../consensus/pbft/requests/size.js'
 import { sizeOf } from '../../consensus/request-size.js'
 import {
   acknowledge,
@@ -69,6 +71,8 @@ export class AdmissionControl<A extends AdmissionRequest> {
   readonly #setup: AdmissionSetup<A>
   readonly #window = newSendWindow()
   #inFlightBytes = 0
+  /** The part of `#inFlightBytes` that belongs to small PBFT requests. */
+  #smallBytes = 0
   /** Waiting requests, in the order in which they will be admitted. Each tick drops ended ones. */
   #backlog: A[] = []
   readonly #usage: Usage = { pieces: 0, bytes: 0 }
@@ -151,10 +155,11 @@ export class AdmissionControl<A extends AdmissionRequest> {
     }
   }
 
-  /** Rejects the backlogged requests that would miss their deadlines. */
+  /** Admits small requests, and rejects the backlogged ones that would miss their deadlines. */
   tick(now: number): void {
     this.#now = now
     if (this.#backlog.length === 0) return
+    this.#admitSmall()
     let aheadBytes = this.#inFlightBytes
     // Iterate over a copy, because a rejected caller may resubmit from its callback.
     for (const pending of [...this.#backlog]) {
@@ -174,6 +179,7 @@ export class AdmissionControl<A extends AdmissionRequest> {
       const bytes = sizeOf(pending.request)
       pending.admission = null
       this.#inFlightBytes -= bytes
+      if (isSmall(pending)) this.#smallBytes -= bytes
       const before = this.#window.bytes
       if (isExecuted) this.#measure(admission, bytes)
       if (pending.isCopy && !this.#setup.leads())
@@ -185,7 +191,27 @@ export class AdmissionControl<A extends AdmissionRequest> {
   #admit(pending: A): void {
     pending.admission = markSent(this.#window, this.#now, this.#inFlightBytes)
     this.#inFlightBytes += sizeOf(pending.request)
+    if (isSmall(pending)) this.#smallBytes += sizeOf(pending.request)
     this.#setup.admit(pending)
+  }
+
+  /**
+   * Lets small PBFT requests use the minimum window, whatever large ones are in flight. Each client
+   * keeps its order. Otherwise:
+   * 1. A faulty primary fills each backup's window with a large request, which it may delay by 6 s.
+   * 2. Other clients' requests expire in the backlog, where no timer of the protocol runs.
+   */
+  #admitSmall(): void {
+    const blocked = new Set<string | null>()
+    for (const pending of this.#backlog) {
+      if (this.#smallBytes >= WINDOW_BYTES_MIN) return
+      if (!isInBacklog(pending)) continue
+      const client = clientOf(pending.request)
+      if (isSmall(pending) && !blocked.has(client)) {
+        this.#leaveBacklog(pending)
+        this.#admit(pending)
+      } else blocked.add(client)
+    }
   }
 
   #missed(): void {
@@ -264,4 +290,9 @@ export class AdmissionControl<A extends AdmissionRequest> {
 
 export function isInBacklog({ admission }: AdmissionRequest): boolean {
   return admission !== null && 'rank' in admission
+}
+
+/** True for a signed request that PBFT's primary must order within its shorter limit. */
+function isSmall({ request }: AdmissionRequest): boolean {
+  return request.auth !== undefined && !isLarge(request, DEFAULT_OPTIONS)
 }

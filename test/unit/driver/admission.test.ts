@@ -13,11 +13,11 @@ function leader(perTick = 1) {
   const ended: { type: string; ms: number; seq: number; client: number }[] = []
   let [now, last] = [0, 0]
   pending.expire(now)
-  const submit = (count: number, { timeoutMs = 5_000, client = 0 } = {}) => {
+  const submit = (count: number, { timeoutMs = 5_000, client = 0, command = COMMAND } = {}) => {
     for (let i = 0; i < count; i++) {
       const [seq, since] = [++last, now]
       const auth = client === 0 ? {} : { auth: new Uint8Array(64).fill(client) }
-      pending.submit({ session: 1, seq, ackedThrough: 0, command: COMMAND, ...auth }, 1, {
+      pending.submit({ session: 1, seq, ackedThrough: 0, command, ...auth }, 1, {
         deadline: now + timeoutMs,
         done: ({ type }) => ended.push({ type, ms: now - since, seq, client }),
       })
@@ -45,6 +45,18 @@ it('admits a burst that needs nearly the whole timeout, in its order', () => {
   submit(245)
   run(5_000)
   expect(of('Answer').map(({ seq }) => seq)).toEqual(Array.from({ length: 245 }, (_, i) => i + 1))
+})
+
+it('admits a minimum window of small signed requests while large ones of other clients wait', () => {
+  const { link, submit, run } = leader(0)
+  const command = new Uint8Array(4_000)
+  submit(8, { client: 1 })
+  submit(1, { client: 1, command })
+  submit(1, { command })
+  submit(100, { client: 2, command })
+  run(500)
+  const sent = [...link.sent].filter((seq) => seq > 7)
+  expect(sent).toEqual(Array.from({ length: 16 }, (_, i) => 11 + i))
 })
 
 it.each([5_000, 1_000])(
