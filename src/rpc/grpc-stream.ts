@@ -7,7 +7,7 @@ import { concat, EMPTY } from '../base/bytes.js'
 import type { ByteBudget } from './byte-budget.js'
 import { COPIED_BYTES_MAX, type OutgoingMessage, sizeOf } from './message-writer.js'
 import { Code, RpcError } from './status.js'
-import type { ClientStream, Codec, Sealing, ServerStream } from './types.js'
+import type { ClientStream, Codec, Reservation, Sealing, ServerStream } from './types.js'
 
 /** The maximum size of messages that are merged into one. Well below what receivers accept. */
 const JOINED_BYTES_MAX = 256 * 1024
@@ -17,6 +17,7 @@ const JOINED_BYTES_MAX = 256 * 1024
  * would fail any other stream.
  */
 const SCARCE_HIGH_WATER_BYTES = 16 * 1024
+const NONE: readonly OutgoingMessage[] = []
 
 /** The server's or client's call that carries a stream's encoded messages. */
 export interface RawStream {
@@ -55,11 +56,14 @@ export class GrpcStream<In, Out> implements ServerStream<In, Out>, ClientStream<
   readonly #options: StreamOptions<In, Out>
   #queue: OutgoingMessage[] = []
   #queuedBytes = 0
+  /** The unsent messages that have a reservation, and their part of `#queuedBytes`. */
+  #reserved: Map<OutgoingMessage, Reservation> | null = null
+  #reservedBytes = 0
   #flushing = false
   #full = false
   #ending = false
-  /** Size of the messages that are being sent. */
-  #sending = 0
+  /** The messages that are being sent. */
+  #sending: readonly OutgoingMessage[] = NONE
   #finished = false
   /** True once the call has failed or was cancelled on this side. No more messages arrive. */
   #aborted = false
@@ -83,21 +87,44 @@ export class GrpcStream<In, Out> implements ServerStream<In, Out>, ClientStream<
     return this.#queuedBytes
   }
 
+  /** Whether other callers wait for memory that an unsent message has reserved. */
+  get isContended(): boolean {
+    const [first] = this.#reserved?.values() ?? []
+    return first?.isContended() === true
+  }
+
   write(message: Out): boolean {
     if (this.#ending || this.#closed) return true
     const outgoing = sealed(this.#options.outgoing.encode(message), this.#sealing)
     const size = sizeOf(outgoing)
-    if (this.#queuedBytes + size > this.#options.queuedBytesMax) {
+    const unreservedBytes = this.#queuedBytes - this.#reservedBytes
+    if (unreservedBytes + size > this.#options.queuedBytesMax) {
       this.fail(new RpcError(Code.RESOURCE_EXHAUSTED, 'the reader is too slow'))
       return true
     }
-    if (this.#options.budget?.reserveResponse(size, this.#queuedBytes) === false) {
+    if (this.#options.budget?.reserveResponse(size, unreservedBytes) === false) {
       const text = 'too many responses are waiting to be read'
       this.fail(new RpcError(Code.RESOURCE_EXHAUSTED, text))
       return true
     }
+    return this.#enqueue(outgoing)
+  }
+
+  writeReserved(message: Out, reservation: Reservation): boolean {
+    if (this.#ending || this.#closed) {
+      reservation.release()
+      return true
+    }
+    const outgoing = sealed(this.#options.outgoing.encode(message), this.#sealing)
+    this.#reserved ??= new Map()
+    this.#reserved.set(outgoing, reservation)
+    this.#reservedBytes += sizeOf(outgoing)
+    return this.#enqueue(outgoing)
+  }
+
+  #enqueue(outgoing: OutgoingMessage): boolean {
     this.#queue.push(outgoing)
-    this.#queuedBytes += size
+    this.#queuedBytes += sizeOf(outgoing)
     this.#flushSoon()
     if (this.#queuedBytes >= this.#highWaterBytes) this.#full = true
     return !this.#full
@@ -177,15 +204,22 @@ export class GrpcStream<In, Out> implements ServerStream<In, Out>, ClientStream<
 
   #dropQueue(): void {
     this.#ending = true
-    this.#queue = []
-    this.#left(this.#queuedBytes - this.#sending)
+    this.#left(this.#queue.splice(0))
   }
 
-  /** Returns bytes that were sent or dropped to the budget. */
-  #left(length: number): void {
-    const bytes = Math.min(length, this.#queuedBytes)
-    this.#queuedBytes -= bytes
-    this.#options.budget?.release(bytes)
+  /** Frees the memory of messages that were sent or dropped. */
+  #left(messages: readonly OutgoingMessage[]): void {
+    for (const message of messages) {
+      const size = sizeOf(message)
+      const reservation = this.#reserved?.get(message)
+      this.#queuedBytes -= size
+      if (reservation === undefined) this.#options.budget?.release(size)
+      else {
+        this.#reserved?.delete(message)
+        this.#reservedBytes -= size
+        reservation.release()
+      }
+    }
   }
 
   /** Flushes on the next tick, so that messages that are written together can be merged. */
@@ -208,7 +242,7 @@ export class GrpcStream<In, Out> implements ServerStream<In, Out>, ClientStream<
 
   readonly #written = (): void => {
     this.#left(this.#sending)
-    this.#sending = 0
+    this.#sending = NONE
     if (this.#full && this.#queuedBytes <= this.#highWaterBytes / 2) {
       this.#full = false
       if (!this.#closed && !this.#ending) this.#guarded(this.#onDrain)
@@ -216,20 +250,21 @@ export class GrpcStream<In, Out> implements ServerStream<In, Out>, ClientStream<
     this.#flush()
   }
 
-  /** Dequeues the next messages to send (at least one), and sets `#sending` to their size. */
+  /** Dequeues the next messages to send (at least one), and keeps them in `#sending`. */
   #takeNext(): OutgoingMessage[] {
     const joins = this.#options.joins && this.#sealing === null
     const bytesMax = joins ? JOINED_BYTES_MAX : COPIED_BYTES_MAX
     let count = 0
-    this.#sending = 0
+    let bytes = 0
     for (const message of this.#queue) {
-      if (count > 0 && this.#sending + sizeOf(message) > bytesMax) break
-      this.#sending += sizeOf(message)
+      if (count > 0 && bytes + sizeOf(message) > bytesMax) break
+      bytes += sizeOf(message)
       count++
     }
     const taken = this.#queue.splice(0, count)
+    this.#sending = taken
     if (!joins || count === 1) return taken
-    return [{ bytes: concat(taken.map(({ bytes }) => bytes)), seal: EMPTY }]
+    return [{ bytes: concat(taken.map((one) => one.bytes)), seal: EMPTY }]
   }
 
   #receive(bytes: Buffer): void {

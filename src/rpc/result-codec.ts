@@ -35,7 +35,23 @@ function encodeOne(message: SubmitCommandResponse): Uint8Array {
   return out
 }
 
+/** The encodings of the messages that `encodedOnce` has returned. */
+const ENCODED = new WeakMap<SubmitCommandsResponse, Uint8Array>()
+
+/**
+ * Returns an equal message that any number of streams can send without a copy. Its results are
+ * views of its encoding, so it does not keep the original ones in memory.
+ */
+export function encodedOnce(message: SubmitCommandsResponse): SubmitCommandsResponse {
+  const bytes = encodeBatch(message)
+  const shared = decodeBatch(bytes)
+  ENCODED.set(shared, bytes)
+  return shared
+}
+
 function encodeBatch(message: SubmitCommandsResponse): Uint8Array {
+  const known = ENCODED.get(message)
+  if (known !== undefined) return known
   const { results, vouched } = message
   if (message.refused.length > 0) return SubmitCommandsResponse.encode(message).finish()
   const rare: (Uint8Array | null)[] = new Array(results.length)

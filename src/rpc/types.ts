@@ -53,7 +53,10 @@ export interface StreamMethod<Req, Res> {
 export interface Reservation {
   /** Whether other callers wait for memory. */
   isContended(): boolean
+  /** Frees the bytes. Further calls do nothing. */
   release(): void
+  /** Moves some of the bytes to a reservation of their own. Returns null if there are too few. */
+  split(bytes: number): Reservation | null
 }
 
 export interface CallContext {
@@ -179,6 +182,11 @@ export interface ServerStream<In, Out> extends MessageStream<In, Out> {
   fail(error: RpcError): void
   /** Reports a rejected request while the stream continues. Set by the audit log. */
   readonly refused?: (error: RpcError) => void
+  /**
+   * Like `write`, for a message whose memory is reserved. It counts against no other budget, and
+   * the stream releases the reservation when the message is sent or dropped. Only over gRPC.
+   */
+  readonly writeReserved?: ((message: Out, reservation: Reservation) => boolean) | undefined
 }
 
 export interface ClientStream<In, Out> extends MessageStream<In, Out> {

@@ -4,8 +4,10 @@
  * It starts at once if they are free. Otherwise it waits until they are, or until its caller
  * disconnects or times out.
  */
+import { SMALL_RESPONSE_BYTES_MAX } from '../base/response-size.js'
 import { answerNotBuffered, Code, callerDisconnected, RpcError } from './status.js'
-import type { CallContext } from './types.js'
+import type { CallContext, Reservation } from './types.js'
+import { Waiters } from './waiters.js'
 
 /** The caller for which a job runs. */
 export type Requester = Pick<
@@ -45,6 +47,8 @@ export interface JobNeeds {
   readonly heldBytes: number
   /** True if the request was executed and only its response is left to build. It goes first. */
   readonly isExecuted?: boolean
+  /** True for a write that has yet to be proposed. It also goes before reads. */
+  readonly isWrite?: boolean
 }
 
 export interface Job {
@@ -54,10 +58,13 @@ export interface Job {
   /** When the job got its slot, or null if it has none. */
   startedAt: number | null
   reservedBytes: number
+  /** The number of the head that the job passed when it reserved its bytes, or 0. */
+  passedHead: number
 }
 
 interface Waiter extends JobNeeds {
   readonly job: Job
+  readonly goesFirst: boolean
   resolve(): void
   reject(error: RpcError): void
 }
@@ -71,13 +78,25 @@ const LARGEST_SHARE = 3 / 4
 const SHORT_SHARE = 1 / 4
 /** How long a job stays queued after its client has half-closed its HTTP/1.1 connection. */
 const HALF_CLOSED_MS = 1_000
+/** The search for a waiter with enough time left ends after this many in each lane. */
+const SEARCHED_MAX = 64
 
 export class WorkQueue {
   readonly counts = { abandoned: 0, rejected: 0 }
   reservedBytes = 0
   readonly #limits: WorkLimits
   readonly #memory: ResponseMemory | undefined
-  readonly #waiters = new Set<Waiter>()
+  readonly #waiters = new Waiters<Waiter>()
+  /**
+   * The waiter whose turn it is to get bytes. Jobs that pass it must leave space for it, or smaller
+   * responses would starve it. It therefore waits only for the responses that preceded it.
+   */
+  #head: Waiter | null = null
+  #headNumber = 1
+  /** The part of `#chargedBytes` that belongs to jobs that have passed the head. */
+  #passedBytes = 0
+  /** Whether the last head to be served went first. The oldest waiter is then the next head. */
+  #isTurnOfOldest = false
   #running = 0
   #chargedBytes = 0
   #heldBytes = 0
@@ -98,16 +117,16 @@ export class WorkQueue {
   }
 
   get waiting(): number {
-    return this.#waiters.size
+    return this.#waiters.all.size
   }
 
   /** How long the queue has been continuously non-empty. */
   get busyMs(): number {
-    return this.#waiters.size === 0 ? 0 : performance.now() - this.#busySince
+    return this.waiting === 0 ? 0 : performance.now() - this.#busySince
   }
 
   requesters(): Requester[] {
-    return Array.from(this.#waiters, ({ job }) => job.requester)
+    return Array.from(this.#waiters.all, ({ job }) => job.requester)
   }
 
   /** Runs work whose slot and memory needs are known in advance. Rejects as `wait` does. */
@@ -126,7 +145,8 @@ export class WorkQueue {
 
   /** Creates a job, which must later be ended with `complete` or `abort`. */
   open(requester: Requester): Job {
-    return { requester, openedAt: performance.now(), startedAt: null, reservedBytes: 0 }
+    const openedAt = performance.now()
+    return { requester, openedAt, startedAt: null, reservedBytes: 0, passedHead: 0 }
   }
 
   /** Takes a slot for the job if one is free. Returns whether the job has a slot. */
@@ -149,9 +169,8 @@ export class WorkQueue {
   /** Sets the job's reservation, even beyond the budget. */
   resize(job: Job, bytes: number): void {
     const added = bytes - job.reservedBytes
-    this.#chargedBytes += this.#chargeFor(bytes) - this.#chargeFor(job.reservedBytes)
-    this.reservedBytes += added
-    job.reservedBytes = bytes
+    if (job.reservedBytes === 0) job.passedHead = this.#isPassing(job) ? this.#headNumber : 0
+    this.#charge(job, bytes)
     if (added > 0) this.#memory?.reserve(added)
     if (added < 0) this.#memory?.release(-added)
   }
@@ -164,11 +183,12 @@ export class WorkQueue {
     this.abort(job)
     return new Promise((resolve, reject) => {
       const { waitersMax, heldBytesMax } = this.#limits
-      if (this.#waiters.size >= waitersMax || this.#heldBytes >= heldBytesMax) {
+      if (this.waiting >= waitersMax || this.#heldBytes >= heldBytesMax) {
         this.counts.rejected++
         return reject(rejectionOf(need))
       }
-      const waiter = { ...need, job, resolve, reject }
+      const goesFirst = need.isExecuted === true || need.isWrite === true
+      const waiter = { ...need, job, goesFirst, resolve, reject }
       this.#add(waiter)
       job.requester.onCancelled(() => this.#onCancelled(waiter))
       this.#dispatch()
@@ -181,11 +201,23 @@ export class WorkQueue {
     const { requester, reservedBytes } = job
     if (reservedBytes === 0 || requester.holdUntilSent === undefined) return this.abort(job)
     this.#freeSlot(job)
-    requester.holdUntilSent({
+    requester.holdUntilSent(this.reservationOf(job))
+    this.#dispatch()
+  }
+
+  /** Returns the job's bytes as a reservation. Releasing it ends the job. */
+  reservationOf(job: Job): Reservation {
+    return {
       isContended: () => this.#waitersForBytes > 0,
       release: () => this.abort(job),
-    })
-    this.#dispatch()
+      split: (bytes) => {
+        if (bytes > job.reservedBytes) return null
+        const part = { ...job, requester: THIS_NODE, startedAt: null, reservedBytes: 0 }
+        this.#charge(part, bytes)
+        this.#charge(job, job.reservedBytes - bytes)
+        return this.reservationOf(part)
+      },
+    }
   }
 
   abort(job: Job): void {
@@ -208,16 +240,21 @@ export class WorkQueue {
 
   #onCancelled(waiter: Waiter): void {
     const { requester, openedAt } = waiter.job
-    if (!this.#waiters.has(waiter)) return
+    if (!this.#waiters.all.has(waiter)) return
     if (requester.remainingMs() === Number.POSITIVE_INFINITY)
       this.#assumedTimeoutMs = performance.now() - openedAt
-    if (isAbandoned(requester)) return this.#drop(waiter, () => this.#abandoned(waiter.job))
+    const leave = (why: () => RpcError): void => {
+      this.#drop(waiter, why)
+      // Others may have waited only to leave space for this one.
+      this.#dispatch()
+    }
+    if (isAbandoned(requester)) return leave(() => this.#abandoned(waiter.job))
     // The client has half-closed. It may only have finished sending, so drop its job after a delay.
     const error = (): RpcError => {
       this.counts.abandoned++
       return rejectionOf(waiter)
     }
-    setTimeout(() => this.#drop(waiter, error), HALF_CLOSED_MS).unref()
+    setTimeout(() => leave(error), HALF_CLOSED_MS).unref()
   }
 
   #drop(waiter: Waiter, error: () => RpcError): void {
@@ -226,8 +263,9 @@ export class WorkQueue {
 
   #dispatch(): void {
     for (let next = this.#next(); next !== null; next = this.#next()) {
-      this.#remove(next)
+      if (next === this.#head) this.#isTurnOfOldest = next.goesFirst
       this.#tryAdmit(next.job, next)
+      this.#remove(next)
       next.resolve()
     }
   }
@@ -237,21 +275,50 @@ export class WorkQueue {
    * overload would start each job just before its deadline, and none would succeed.
    */
   #next(): Waiter | null {
+    if (this.waiting === 0) return null
     if (this.#running >= this.#limits.width && this.#waitersForBytes === 0) return null
-    const now = performance.now()
-    let oldest: Waiter | null = null
-    let newest: Waiter | null = null
-    for (const waiter of this.#waiters) {
-      const { job } = waiter
-      if (isAbandoned(job.requester)) this.#drop(waiter, () => this.#abandoned(job))
-      else if (this.#canAdmit(job, waiter)) {
-        if (waiter.isExecuted === true) return waiter
-        newest = waiter
-        const isOlder = oldest === null || job.openedAt < oldest.job.openedAt
-        if (isOlder && this.#timeLeftMs(job, now) > 2 * this.#runMs) oldest = waiter
-      }
+    const timely: Waiter[] = []
+    const late: Waiter[] = []
+    for (const lane of this.#waiters.lanes()) {
+      const oldest = this.#oldestWithTime(lane)
+      if (oldest !== null) timely.push(oldest)
+      else late.push(...lane.slice(-1))
     }
-    return oldest ?? newest
+    const forBytes = timely.filter(({ responseBytes }) => responseBytes > 0)
+    this.#setHead(firstOf(forBytes, !this.#isTurnOfOldest))
+    const fits = (waiter: Waiter): boolean => this.#canAdmit(waiter.job, waiter)
+    const newestFirst = (a: Waiter, b: Waiter): number => b.job.openedAt - a.job.openedAt
+    return firstOf(timely.filter(fits), true) ?? late.filter(fits).sort(newestFirst)[0] ?? null
+  }
+
+  /** Searches the front of a lane. Drops the abandoned waiters that it finds there or at the end. */
+  #oldestWithTime(lane: readonly Waiter[]): Waiter | null {
+    const now = performance.now()
+    const isDropped = (waiter: Waiter | undefined): boolean => {
+      if (waiter === undefined || !isAbandoned(waiter.job.requester)) return false
+      this.#drop(waiter, () => this.#abandoned(waiter.job))
+      return true
+    }
+    for (let at = 0; at < SEARCHED_MAX; at++) {
+      while (isDropped(lane[at])) {}
+      const waiter = lane[at]
+      if (waiter === undefined) return null
+      if (waiter.isExecuted === true || this.#timeLeftMs(waiter.job, now) > 2 * this.#runMs)
+        return waiter
+    }
+    while (isDropped(lane.at(-1))) {}
+    return null
+  }
+
+  #setHead(head: Waiter | null): void {
+    if (head === this.#head) return
+    this.#head = head
+    this.#headNumber++
+    this.#passedBytes = 0
+  }
+
+  #isPassing(job: Job): boolean {
+    return this.#head !== null && this.#head.job !== job
   }
 
   #timeLeftMs({ requester, openedAt }: Job, now: number): number {
@@ -276,9 +343,25 @@ export class WorkQueue {
   }
 
   #fits(job: Job, bytes: number): boolean {
+    const { responseBytesMax } = this.#limits
+    const charge = this.#chargeFor(bytes)
     const others = this.#chargedBytes - this.#chargeFor(job.reservedBytes)
+    if (this.#head?.job === job && others === this.#passedBytes) return true
+    // A job that has bytes may grow. Otherwise a restarted read of a growing range would never end.
+    if (job.reservedBytes === 0 && this.#isPassing(job)) {
+      const forHead = this.#chargeFor(this.#head?.responseBytes ?? 0)
+      if (forHead + this.#passedBytes + charge > responseBytesMax) return false
+    }
     const share = this.#memory?.isShort === true ? SHORT_SHARE : 1
-    return others === 0 || others + this.#chargeFor(bytes) <= share * this.#limits.responseBytesMax
+    return others === 0 || others + charge <= share * responseBytesMax
+  }
+
+  #charge(job: Job, bytes: number): void {
+    const added = this.#chargeFor(bytes) - this.#chargeFor(job.reservedBytes)
+    this.#chargedBytes += added
+    if (job.passedHead === this.#headNumber) this.#passedBytes += added
+    this.reservedBytes += bytes - job.reservedBytes
+    job.reservedBytes = bytes
   }
 
   #chargeFor(bytes: number): number {
@@ -294,7 +377,7 @@ export class WorkQueue {
   }
 
   #add(waiter: Waiter): void {
-    if (this.#waiters.size === 0) {
+    if (this.waiting === 0) {
       this.#busySince = performance.now()
       this.#assumedTimeoutMs = Number.POSITIVE_INFINITY
     }
@@ -307,12 +390,36 @@ export class WorkQueue {
     if (!this.#waiters.delete(waiter)) return false
     this.#heldBytes -= waiter.heldBytes
     if (waiter.responseBytes > 0) this.#waitersForBytes--
+    if (waiter === this.#head) this.#setHead(null)
     return true
   }
 }
 
+/** Shrinks a reservation to one copy of a response. Returns null if that is small or exceeds it. */
+export function shrunkTo(reservation: Reservation | null, bytes: number): Reservation | null {
+  if (reservation === null) return null
+  const part = bytes > SMALL_RESPONSE_BYTES_MAX ? reservation.split(bytes) : null
+  reservation.release()
+  return part
+}
+
+/** Hands the reservation to the call, or releases it if the call does not buffer its response. */
+export function holdUntilSent(call: Requester, reservation: Reservation | null): void {
+  if (reservation === null) return
+  if (call.holdUntilSent === undefined) reservation.release()
+  else call.holdUntilSent(reservation)
+}
+
 export function isAbandoned(requester: Requester): boolean {
   return requester.cancelled || requester.remainingMs() <= 0
+}
+
+/** Returns the oldest waiter. With `byRank`, it prefers those that go first. */
+function firstOf(waiters: readonly Waiter[], byRank: boolean): Waiter | null {
+  const rankOf = ({ goesFirst }: Waiter): number => Number(byRank && !goesFirst)
+  const order = (a: Waiter, b: Waiter): number =>
+    rankOf(a) - rankOf(b) || a.job.openedAt - b.job.openedAt
+  return waiters.toSorted(order)[0] ?? null
 }
 
 function rejectionOf({ isExecuted }: JobNeeds): RpcError {

@@ -10,6 +10,7 @@ export function wrapStream<In, Out>(
 ): ServerStream<In, Out> {
   return {
     write: (message) => stream.write(message),
+    writeReserved: stream.writeReserved?.bind(stream),
     get queuedBytes() {
       return stream.queuedBytes
     },

@@ -143,3 +143,95 @@ test('frees the slot and the bytes of work that fails', async () => {
   await pass()
   expect(ended).toEqual(['next'])
 })
+
+test.each([false, true])(
+  'gives the oldest waiter its turn among ever new smaller responses (memory is short: %s)',
+  async (isShort) => {
+    const { queue, memory, ended, respond, pass } = rig()
+    memory.isShort = isShort
+    const readers = Array.from({ length: isShort ? 2 : 9 }, () => respond('small', 10))
+    respond('large', 70)
+    for (let i = 0; i < 20 && !ended.includes('large'); i++) {
+      readers.push(respond('small', 10))
+      await pass()
+      expect(queue.reservedBytes).toBeLessThanOrEqual(100)
+      const sent = readers.findIndex(({ reservation }) => reservation !== null)
+      readers.splice(sent, 1)[0]!.reservation!.release()
+    }
+    expect(ended).toContain('large')
+  },
+)
+
+test('keeps no space for a waiter that has left', async () => {
+  const { ended, respond, pass } = rig()
+  respond('unread', 40)
+  const large = respond('large', 70)
+  respond('medium', 50)
+  await pass()
+  expect(ended).toEqual(['unread'])
+  large.cancel()
+  await pass()
+  expect(ended).toContain('medium')
+})
+
+test('serves a page that fits, however many larger responses wait before it', async () => {
+  const { ended, respond, pass } = rig({ waitersMax: 999 })
+  respond('unread', 75)
+  const page = respond('page', 20)
+  for (let i = 0; i < 500; i++) respond('large', 70)
+  respond('next page', 20)
+  await pass()
+  page.reservation!.release()
+  await pass()
+  expect(ended).toEqual(['unread', 'page', 'next page'])
+})
+
+test('alternates between writes and the oldest waiter', async () => {
+  const { ended, start, respond, pass } = rig()
+  const callers = ['unread', 'read 1', 'read 2'].map((name) => respond(name, 70))
+  await pass()
+  for (const name of ['write 1', 'write 2', 'write 3'])
+    callers.push(start(name, { slot: false, responseBytes: 70, isWrite: true }))
+  for (let i = 0; i < 5; i++) {
+    for (const { reservation } of callers) reservation?.release()
+    await pass()
+  }
+  expect(ended).toEqual(['unread', 'write 1', 'read 1', 'write 2', 'read 2', 'write 3'])
+})
+
+test.each([
+  ['a slot', { slot: true }, Number.POSITIVE_INFINITY],
+  ['bytes', { slot: false, responseBytes: 70 }, Number.POSITIVE_INFINITY],
+  ['a slot, with too little time left', { slot: true }, 1],
+])('looks at few of the jobs that wait for %s', async (_, need, leftMs) => {
+  const { ended, start, pass } = rig({ waitersMax: 10_000 })
+  let looks = 0
+  const callers = Array.from({ length: 5_000 }, () => {
+    const caller = new TestCaller()
+    caller.remainingMs = () => {
+      looks++
+      return leftMs
+    }
+    caller.holdUntilSent = ({ release }) => release()
+    return caller
+  })
+  for (const caller of callers) start('job', need, caller)
+  looks = 0
+  await pass(10 * JOB_MS)
+  expect(ended).toHaveLength(10)
+  expect(looks / ended.length).toBeLessThan(500)
+})
+
+test('splits a reservation into parts that are released separately', () => {
+  const { queue } = rig()
+  const job = queue.open(new TestCaller())
+  queue.resize(job, 90)
+  const whole = queue.reservationOf(job)
+  const part = whole.split(30)!
+  expect([whole.split(61), queue.reservedBytes]).toEqual([null, 90])
+  whole.release()
+  expect(queue.reservedBytes).toBe(30)
+  expect(queue.tryReserve(queue.open(new TestCaller()), 71)).toBe(false)
+  part.release()
+  expect(queue.reservedBytes).toBe(0)
+})
