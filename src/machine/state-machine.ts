@@ -104,6 +104,13 @@ export interface StateMachine {
 export interface QueryMeter {
   /** The size of a large response, set one step before that response is allocated. */
   responseBytes: number
+  /** Set by a host that cannot restart the query at a later revision, and so needs `rewind`. */
+  readonly keepsRevision?: boolean
+  /**
+   * Set by the machine if it can drop what the query has collected. The next step then begins the
+   * query again, with the revision and permissions of its first step.
+   */
+  rewind?: () => void
 }
 
 /**

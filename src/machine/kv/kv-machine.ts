@@ -41,7 +41,7 @@ import { type PartRequest, type RangePart, readPart } from './range-part.js'
 import { encodeError, encodePutReply } from './replies.js'
 import { restoreStore } from './restore.js'
 import { RevisionReader } from './revision-reader.js'
-import { type RunContext, runCommand } from './run-command.js'
+import { type RunContext, runCommand, runRewindably } from './run-command.js'
 import { checkpointOf, SnapshotView } from './snapshot.js'
 import { type ChangedKeys, type KeyRange, Store } from './store.js'
 import type { StoreSpace } from './store-space.js'
@@ -374,12 +374,10 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
       return readableChanges(store, caller, bytes.subarray(1)) ?? encodeError(refusal)
     if (refusal !== null) return encodeError(refusal)
     const context = { index: 0, time: this.#time, ...signer }
-    return yield* runCommand(
-      store,
-      command,
-      this.#runContext(caller, context, store.revision),
-      meter,
-    )
+    const run = this.#runContext(caller, context, store.revision)
+    if (meter?.keepsRevision === true && (command.type === 'Range' || command.type === 'Txn'))
+      return yield* runRewindably(store, command, run, meter)
+    return yield* runCommand(store, command, run, meter)
   }
 
   snapshot(features?: Features): Iterable<Uint8Array> {

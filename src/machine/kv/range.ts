@@ -24,9 +24,13 @@ export function keyRange(key: Uint8Array, rangeEnd: Uint8Array): KeyRange {
 }
 
 /** Returns why this revision cannot be read, or null. 0 or less means the current one. */
-export function checkReadRevision(store: Store, revision: number): KvError | null {
+export function checkReadRevision(
+  store: Store,
+  revision: number,
+  compactRevision: number = store.compactRevision,
+): KvError | null {
   if (revision > store.visibleRevision) return KV_ERRORS.futureRevision
-  if (revision > 0 && revision < store.compactRevision) return KV_ERRORS.compacted
+  if (revision > 0 && revision < compactRevision) return KV_ERRORS.compacted
   return null
 }
 

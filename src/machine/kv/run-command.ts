@@ -39,6 +39,27 @@ export interface RunContext {
   readonly compacted: () => void
   /** The revision that a query reads, or null for a command. */
   readonly readAt: number | null
+  /** For a rewound query: the store's compact revision when the query first began. */
+  readonly compactRevision?: number
+}
+
+/** Runs a query of keys, and sets `meter.rewind`. The caller must pin the revision. */
+export function* runRewindably(
+  store: Store,
+  command: KeyCommand,
+  run: RunContext,
+  meter: QueryMeter,
+): Steps<Uint8Array> {
+  const { compactRevision } = store
+  let steps = runCommand(store, command, run, meter)
+  meter.rewind = () => {
+    meter.responseBytes = 0
+    steps = runCommand(store, command, { ...run, compactRevision }, meter)
+  }
+  for (; ; yield) {
+    const step = steps.next()
+    if (step.done === true) return step.value
+  }
 }
 
 /** Executes a command, and returns its encoded result. The caller commits the revision. */
@@ -101,13 +122,13 @@ function countRanges(counts: Counts, reply: Reply): number {
 }
 
 function* runOnKeys(store: Store, command: KeyCommand, run: RunContext): Steps<Reply | KvError> {
-  const { readAt } = run
+  const { readAt, compactRevision = store.compactRevision } = run
   switch (command.type) {
     case 'Put':
       return checkPutState(store, command.request) ?? runPut(store, command.request)
     case 'Range':
       return (
-        checkReadRevision(store, command.request.revision) ??
+        checkReadRevision(store, command.request.revision, compactRevision) ??
         (yield* readRange(
           store,
           command.request,
@@ -120,7 +141,7 @@ function* runOnKeys(store: Store, command: KeyCommand, run: RunContext): Steps<R
         ? yield* runDeleteRange(store, command.request)
         : KV_ERRORS.answerTooLarge
     case 'Txn':
-      return yield* runTxn(store, command.request, readAt)
+      return yield* runTxn(store, command.request, readAt, compactRevision)
     case 'Compact': {
       const revision = command.request.revision
       if (revision <= store.compactRevision) return KV_ERRORS.compacted

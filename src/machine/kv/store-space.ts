@@ -5,6 +5,7 @@
  * Sums over many keys come from a sample. They differ between members, so they must not affect how
  * the log is applied.
  */
+import type { Steps } from '../../base/steps.js'
 import type {
   DeleteRangeRequest,
   RangeRequest,
@@ -20,6 +21,8 @@ import { isReadOnly } from './txn.js'
 import type { Bounds, Version } from './version.js'
 
 const SAMPLES = 128
+/** The ranges of one command share this many samples, because sampling blocks all other work. */
+const COMMAND_SAMPLES_MAX = 16 * SAMPLES
 /** Stepping by the golden ratio spreads samples evenly, even if key sizes follow a pattern. */
 const GOLDEN_SHARE = (Math.sqrt(5) - 1) / 2
 /** The bytes that a tombstone takes besides its key: in the key index, and in the change log. */
@@ -101,39 +104,67 @@ export class StoreSpace {
     )
   }
 
-  /** Estimates the bytes of key-value pairs in a write's response, up to the response limit. */
+  /**
+   * Estimates the bytes of key-value pairs in a write's response, up to the response limit. One
+   * large value in the sample can inflate the estimate a hundredfold.
+   */
   responseBytes(command: Command): number {
+    const ranges = returnedRanges(command)
+    if (ranges.length === 0) return 0
+    const samples = Math.min(SAMPLES, Math.ceil(COMMAND_SAMPLES_MAX / ranges.length))
+    return responseSum(command, (request) => this.#sampledBytes(request, samples))
+  }
+
+  /** Like `responseBytes`, but visits every key. Writes between its steps affect the result. */
+  *measureResponse(command: Command): Steps<number> {
+    const sizes = new Map<ReturnedRange, number>()
+    const sum = (): number => responseSum(command, (request) => sizes.get(request) ?? 0)
     let bytes = 0
-    if (command.type === 'DeleteRange') bytes = this.#ofPrevious(command.request)
-    else if (command.type === 'Txn' && !isReadOnly(command.request))
-      bytes = ofLargerBranch(command.request, (op) => {
-        if (op.$case === 'requestDeleteRange') return this.#ofPrevious(op.value)
-        return op.$case === 'requestRange' ? this.#ofRead(op.value) : 0
-      })
-    return Math.min(bytes, ANSWER_BYTES_MAX)
+    for (const request of returnedRanges(command)) {
+      const size = yield* this.#measuredBytes(request)
+      sizes.set(request, size)
+      bytes += size
+      if (bytes >= ANSWER_BYTES_MAX && sum() >= ANSWER_BYTES_MAX) break
+    }
+    return sum()
   }
 
-  #ofPrevious(request: DeleteRangeRequest): number {
-    return request.prevKv ? this.#encodedBytes(request) : 0
-  }
-
-  /** Estimates a range's size. Returns 0 for a filter or an old revision, which defy sampling. */
-  #ofRead(request: RangeRequest): number {
-    if (request.countOnly || request.revision > 0 || isFiltered(request)) return 0
-    return this.#encodedBytes(request, request.limit, request.keysOnly)
-  }
-
-  #encodedBytes(request: DeleteRangeRequest | RangeRequest, limit = 0, keysOnly = false): number {
+  #sampledBytes(request: ReturnedRange, samples: number): number {
     const { versions, visibleRevision } = this.#store
-    if (request.rangeEnd.length === 0 || !(versions instanceof PagedVersions)) return 0
+    if (!(versions instanceof PagedVersions)) return 0
+    const { limit = 0, keysOnly = false } = request
     const { key: low, end: high } = keyRange(request.key, request.rangeEnd)
     const first = versions.count({ low: '', high: low })
     const count = versions.count({ low, high })
-    const bytes = estimateSum(limit > 0 ? Math.min(limit, count) : count, (rank) => {
+    const sizeAt = (rank: number): number => {
       const version = versions.get(versions.keyAt(first + rank), visibleRevision)
       return version === null ? 0 : kvSize(version, keysOnly)
-    })
+    }
+    const bytes = estimateSum(limit > 0 ? Math.min(limit, count) : count, sizeAt, samples)
     return Math.min(bytes, versions.bytesHeld)
+  }
+
+  *#measuredBytes(request: ReturnedRange): Steps<number> {
+    const { limit = 0, keysOnly = false } = request
+    const { key, end: high } = keyRange(request.key, request.rangeEnd)
+    let keysLeft = limit > 0 ? limit : Number.POSITIVE_INFINITY
+    let bytes = 0
+    // Each step reads the newest revision, so none has to be pinned.
+    for (let next: string | null = key; next !== null; yield) {
+      const { versions, visibleRevision, limits } = this.#store
+      const bounds = { low: next, high }
+      let left = limits.stepKeys
+      next = null
+      versions.scan(bounds, visibleRevision, (found, version) => {
+        if (left-- === 0) next = found
+        else if (version !== null) {
+          bytes += kvSize(version, keysOnly)
+          keysLeft--
+        }
+        return next === null && keysLeft > 0 && bytes < ANSWER_BYTES_MAX
+      })
+    }
+    return bytes
   }
 
   #ofRange(request: DeleteRangeRequest): number {
@@ -155,6 +186,31 @@ export class StoreSpace {
 }
 
 type Operation = NonNullable<TxnRequest['success'][number]['request']>
+type ReturnedRange = Pick<RangeRequest, 'key' | 'rangeEnd'> & Partial<RangeRequest>
+
+function returnedRanges(command: Command): ReturnedRange[] {
+  const ranges: ReturnedRange[] = []
+  responseSum(command, (request) => ranges.push(request))
+  return ranges
+}
+
+/**
+ * Adds up the ranges that a write returns, up to the response limit. It leaves out single keys, and
+ * ranges with a filter or an old revision, which defy sampling.
+ */
+function responseSum(command: Command, bytesOf: (request: ReturnedRange) => number): number {
+  const ofRange = (request: ReturnedRange): number =>
+    request.rangeEnd.length === 0 ? 0 : bytesOf(request)
+  let bytes = 0
+  if (command.type === 'DeleteRange' && command.request.prevKv) bytes = ofRange(command.request)
+  else if (command.type === 'Txn' && !isReadOnly(command.request))
+    bytes = ofLargerBranch(command.request, ({ $case, value }) => {
+      if ($case === 'requestDeleteRange') return value.prevKv ? ofRange(value) : 0
+      if ($case !== 'requestRange') return 0
+      return value.countOnly || value.revision > 0 || isFiltered(value) ? 0 : ofRange(value)
+    })
+  return Math.min(bytes, ANSWER_BYTES_MAX)
+}
 
 function ofLargerBranch(
   { success, failure }: TxnRequest,
@@ -169,9 +225,13 @@ function ofLargerBranch(
   return Math.max(ofBranch(success), ofBranch(failure))
 }
 
-/** Estimates the sum of `count` values from a sample. It is exact for up to SAMPLES values. */
-function estimateSum(count: number, valueAt: (rank: number) => number): number {
-  const samples = Math.min(count, SAMPLES)
+/** Estimates the sum of `count` values from a sample. It is exact for up to `samplesMax` values. */
+function estimateSum(
+  count: number,
+  valueAt: (rank: number) => number,
+  samplesMax = SAMPLES,
+): number {
+  const samples = Math.min(count, samplesMax)
   let sum = 0
   for (let i = 0; i < samples; i++)
     sum += valueAt(samples === count ? i : Math.floor(((i * GOLDEN_SHARE) % 1) * count))

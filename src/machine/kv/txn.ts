@@ -48,11 +48,12 @@ export function* runTxn(
   store: Store,
   request: TxnRequest,
   readAt: number | null = null,
+  compactRevision: number = store.compactRevision,
 ): Steps<Reply | KvError> {
   const revision = readAt ?? store.revision
   // Capture the compact revision first. A compaction may run during a query's comparisons, and all
   // PBFT replicas must return the same result.
-  const readable = { revision, compactRevision: store.compactRevision }
+  const readable = { revision, compactRevision }
   const plan = yield* choose(store, request, revision)
   const error = checkPuts(store, plan, { from: null }) ?? checkRanges(readable, plan)
   if (error !== null) return error
