@@ -26,7 +26,11 @@ export function commandsOf(
   requireOpen: () => void,
 ): Pick<QuorateNode, 'submit' | 'query' | 'leaderKnown' | 'finishUpgrade'> {
   const forward = forwards || node.requests.signed !== null
-  const client = new SessionClient(node, { ...node.protocol.submitting, forward })
+  const client = new SessionClient(node, {
+    ...node.protocol.submitting,
+    forward,
+    isStore: node.replica.kv !== null,
+  })
   const queue = new CommandQueue()
   const enqueue: CommandQueue['run'] = (bytes, timeoutMs, send) =>
     queue.run(bytes, timeoutMs, (leftMs) => retryWithLeader(node, leftMs, send))

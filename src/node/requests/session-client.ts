@@ -6,6 +6,7 @@ import { randomInt } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { TIMER_MS_MAX } from '../../base/timers.js'
 import { SESSION_CODEC } from '../../client/sessions.js'
+import { backoffMs } from '../../consensus/client/retry.js'
 import {
   needsNewSession,
   noSession,
@@ -15,7 +16,9 @@ import {
 import type { Request } from '../../consensus/contract.js'
 import { encodeFeatures, type Features, unsupportedFeatures } from '../../consensus/features.js'
 import type { NodeId } from '../../consensus/ids.js'
-import { decodeAnswer, isUpgradeDenied } from '../../machine/answers.js'
+import { ANSWER_TAG, decodeAnswer, isUpgradeDenied } from '../../machine/answers.js'
+import { decodeCall } from '../../machine/auth/caller.js'
+import { CommandTag } from '../../machine/kv/commands.js'
 import type { ReadOutcome, SubmitDone, SubmitOutcome } from '../../replica/driver/outcomes.js'
 import type { Requester } from '../../rpc/work-queue.js'
 import type { RequestWatcher } from '../../server/dashboard/traced-put.js'
@@ -28,6 +31,17 @@ import { UPGRADE_DENIED } from './upgrade-admission.js'
 /** The most commands in flight per session. A session keeps 1,024 unacknowledged responses. */
 export const INFLIGHT_MAX = 512
 const NONCE_MAX = 2 ** 47
+/** A larger response is acknowledged at once, because every member keeps it until then. */
+const KEPT_BYTES_MAX = 1024 * 1024
+/**
+ * Carries an acknowledgement. This listing of the alarms changes nothing, skips the backlog, and is
+ * accepted during an alarm and on a full disk.
+ */
+const LIST_ALARMS = Uint8Array.of(CommandTag.ALARM)
+const ACKNOWLEDGE_AGAIN_MS = 1_000
+/** The range of the pause before a command is resent that found no space for its response. */
+const RETRY_MS_MIN = 5
+const RETRY_MS_MAX = 500
 
 type Refusal = Exclude<SubmitOutcome, { readonly type: 'Answer' }>
 
@@ -50,6 +64,19 @@ interface Submission {
   readonly done: (outcome: CommandOutcome) => void
 }
 
+/** A command's seq in a session, and how often it has been resent with that seq. */
+interface Attempt {
+  readonly session: SessionState
+  readonly seq: number
+  readonly retries: number
+}
+
+/** A session's last seq with a large response, and whether its acknowledgement is in flight. */
+interface Unacknowledged {
+  seq: number
+  isSending: boolean
+}
+
 export interface SessionClientOptions {
   /** Whether a follower forwards commands to the leader. By default it rejects them. */
   readonly forward?: boolean
@@ -59,6 +86,8 @@ export interface SessionClientOptions {
   readonly refusal?: string
   /** How many sessions share the commands, each with a limited number in flight. Default: 1. */
   readonly sessions?: number
+  /** Whether the machine is the key-value store, whose large responses are acknowledged early. */
+  readonly isStore?: boolean
   /** Whether a result is a rejection that metrics count as a failed proposal. */
   readonly isRefusal?: (result: Uint8Array) => boolean
 }
@@ -72,6 +101,8 @@ export class SessionClient implements EtcdBackend {
   readonly #refusal: string | undefined
   readonly #isRefusal: (result: Uint8Array) => boolean
   readonly #lanes: readonly Lane[]
+  readonly #isStore: boolean
+  readonly #unacknowledged = new Map<SessionState, Unacknowledged>()
   #submitted = 0
 
   constructor(node: ServedNode, options: SessionClientOptions = {}) {
@@ -79,6 +110,7 @@ export class SessionClient implements EtcdBackend {
     this.#node = node
     this.#refusal = options.refusal
     this.#isRefusal = options.isRefusal ?? (() => false)
+    this.#isStore = options.isStore === true
     this.#way = { forward }
     this.#requestSigner = requestSigner
     const newLane = (): Lane => ({ session: null, opening: null, nonce: 0, inflight: 0 })
@@ -177,8 +209,12 @@ export class SessionClient implements EtcdBackend {
   }
 
   #send(submission: Submission, session: SessionState, now: number): void {
+    this.#attempt(submission, { session, seq: ++session.lastSeq, retries: 0 }, now)
+  }
+
+  #attempt(submission: Submission, attempt: Attempt, now: number): void {
     const { command, deadline, readOnly } = submission
-    const seq = ++session.lastSeq
+    const { session, seq } = attempt
     const { session: id, ackedThrough } = session
     const request: Request = readOnly
       ? { session: id, seq, ackedThrough, command, readOnly }
@@ -187,9 +223,17 @@ export class SessionClient implements EtcdBackend {
     const ended = (outcome: SubmitOutcome): void => {
       // The session keeps no response to a query, and a query does not keep it alive.
       const isKept = outcome.type === 'Answer' && !readOnly
-      seqEnded(session, seq, isKept ? outcome.bytes.length : 0)
       if (isKept) session.sessionAliveAt = Math.max(session.sessionAliveAt, now)
-      if (outcome.type === 'Answer') this.#answered(submission, session, outcome.bytes)
+      if (isKept && outcome.bytes[0] === ANSWER_TAG.Overloaded)
+        return this.#retry(submission, attempt)
+      const isOk = outcome.type === 'Answer' && outcome.bytes[0] === ANSWER_TAG.Ok
+      if (this.#isStore && !readOnly && mayBeLarge(command, outcome)) this.#noteLarge(session, seq)
+      this.#seqEnded(session, seq, isKept && isOk ? outcome.bytes.length : 0)
+      // A failed retry proves nothing, even if the session has expired: a forwarded duplicate of an
+      // earlier attempt may have been executed.
+      if (attempt.retries > 0 && !isOk)
+        this.#end(submission, outcome.type === 'Indeterminate' ? outcome : this.#noSpace)
+      else if (outcome.type === 'Answer') this.#answered(submission, session, outcome.bytes)
       else this.#end(submission, outcome)
     }
     const done: SubmitDone = (outcome) => {
@@ -197,6 +241,62 @@ export class SessionClient implements EtcdBackend {
       else ended(outcome)
     }
     this.#ask(request, Math.max(0, deadline - now), done, this.#way, submission.sender)
+  }
+
+  /**
+   * Resends a command after other callers' responses have filled its session or its entry. It keeps
+   * its seq, and is therefore executed at most once, but carries the newer acknowledgement.
+   */
+  #retry(submission: Submission, { session, seq, retries }: Attempt): void {
+    const pauseMs = backoffMs(RETRY_MS_MIN, RETRY_MS_MAX, retries)
+    const hasTime = msLeft(submission.deadline) > 2 * pauseMs
+    if (hasTime && !isBlockedByLater(session, seq)) {
+      const next = { session, seq, retries: retries + 1 }
+      return void setTimeout(() => this.#attempt(submission, next, performance.now()), pauseMs)
+    }
+    this.#seqEnded(session, seq, 0)
+    if (hasTime) this.#start(submission)
+    else this.#end(submission, this.#noSpace)
+  }
+
+  /**
+   * The outcome of a command that found no space for its response. If it was forwarded, a duplicate
+   * may arrive later, when the session has space.
+   */
+  get #noSpace(): Refusal {
+    return { type: this.#way.forward ? 'Indeterminate' : 'Overloaded', reason: NO_SPACE }
+  }
+
+  /** Records that the members may keep a large response for this seq. */
+  #noteLarge(session: SessionState, seq: number): void {
+    const large = this.#unacknowledged.get(session) ?? { seq, isSending: false }
+    large.seq = Math.max(large.seq, seq)
+    this.#unacknowledged.set(session, large)
+  }
+
+  #seqEnded(session: SessionState, seq: number, answerBytes: number): void {
+    seqEnded(session, seq, answerBytes)
+    const large = this.#unacknowledged.size === 0 ? undefined : this.#unacknowledged.get(session)
+    if (large === undefined || large.isSending || large.seq > session.ackedThrough) return
+    large.isSending = true
+    // Do not submit from within the driver's callback.
+    setImmediate(() => this.#acknowledge(session, large))
+  }
+
+  /** Frees the session's responses on all members, without waiting for its next command. */
+  #acknowledge(session: SessionState, large: Unacknowledged): void {
+    const { session: id, ackedThrough } = session
+    const seq = ++session.lastSeq
+    const request = { session: id, seq, ackedThrough, command: LIST_ALARMS }
+    const done: SubmitDone = ({ type }) => {
+      const hasExpired = performance.now() - session.sessionAliveAt > SESSION_CODEC.idleMsMax
+      if (type !== 'Answer' && !hasExpired && this.serving())
+        setTimeout(() => this.#acknowledge(session, large), ACKNOWLEDGE_AGAIN_MS).unref()
+      else if (large.seq <= ackedThrough) this.#unacknowledged.delete(session)
+      else large.isSending = false
+      this.#seqEnded(session, seq, 0)
+    }
+    this.#ask(request, this.commandTimeoutMs, done, { forward: true })
   }
 
   /**
@@ -217,18 +317,11 @@ export class SessionClient implements EtcdBackend {
     switch (answer?.type) {
       case 'Ok':
         return this.#end(submission, { type: 'Result', result: answer.result })
-      case 'Overloaded': {
-        // This attempt was not executed. A forwarded command is still indeterminate: a duplicate of
-        // it may arrive later, when the session has space for the response.
-        const mayFollow = this.#way.forward && !submission.readOnly
-        const type = mayFollow ? 'Indeterminate' : 'Overloaded'
-        return this.#end(submission, {
-          type,
-          reason: 'the session has no space for another response',
-        })
-      }
+      case 'Overloaded':
+        // Only a query gets here, when the other reads of its entry have reached their limit.
+        return this.#end(submission, { type: 'Overloaded', reason: NO_SPACE })
       case 'SessionExpired':
-        // Retry in a new session. This was the command's only attempt, so it was not executed.
+        // Retry in a new session. This was the seq's only attempt, so it was not executed.
         if (submission.lane.session === session) submission.lane.session = null
         return this.#start(submission)
       default:
@@ -299,10 +392,31 @@ export class SessionClient implements EtcdBackend {
   }
 }
 
+const NO_SPACE = 'the session has no space for another response'
+
 const UNREADABLE_ANSWER = {
   type: 'Indeterminate',
   reason: 'malformed response',
 } as const
+
+/** Whether the command's response is large, or is unknown and may have ranges of keys. */
+function mayBeLarge(command: Uint8Array, outcome: SubmitOutcome): boolean {
+  if (outcome.type === 'Answer') return outcome.bytes.length > KEPT_BYTES_MAX
+  if (outcome.type !== 'Indeterminate') return false
+  const [tag] = decodeCall(command).command
+  return tag === CommandTag.DELETE_RANGE || tag === CommandTag.TXN
+}
+
+/**
+ * Whether the responses of later seqs fill the session. Only an acknowledgement that includes `seq`
+ * frees them. No copy of a request that was just rejected can then ever be executed, so its command
+ * may take a new seq.
+ */
+function isBlockedByLater({ endedBeyond }: SessionState, seq: number): boolean {
+  let bytes = 0
+  for (const [later, answerBytes] of endedBeyond) if (later > seq) bytes += answerBytes
+  return bytes >= SESSION_CODEC.answerBytesMax
+}
 
 function msLeft(deadline: number): number {
   return Math.max(0, deadline - performance.now())
