@@ -34,6 +34,10 @@ export function invalid(message: string): RpcError {
   return new RpcError(Code.INVALID_ARGUMENT, message)
 }
 
+export function isInvalid(error: unknown): boolean {
+  return error instanceof RpcError && error.code === Code.INVALID_ARGUMENT
+}
+
 export function unavailable(why: string): RpcError {
   return notExecuted(Code.UNAVAILABLE, why)
 }

@@ -1,6 +1,8 @@
 /** quorate.v1.Quorate: commands, queries and status of one node. */
 
 import { EMPTY } from '../base/bytes.js'
+import { messageOf } from '../base/error-code.js'
+import type { Request } from '../consensus/contract.js'
 import { copyIfWasteful } from '../consensus/copy-requests.js'
 import type { NodeId } from '../consensus/ids.js'
 import type { ChangeOutcome } from '../consensus/member-change.js'
@@ -19,9 +21,10 @@ import {
 import type { SubmitDone } from '../replica/driver/outcomes.js'
 import { quorate } from '../rpc/services.js'
 import { Code, RpcError } from '../rpc/status.js'
-import { type CallContext, type Route, streaming, unary } from '../rpc/types.js'
+import { type CallContext, type Reservation, type Route, streaming, unary } from '../rpc/types.js'
+import { holdUntilSent, shrunkTo } from '../rpc/work-queue.js'
 import { commandRefusal, toRequest, withUser } from './commands.js'
-import { invalid, toRpcError, unavailable } from './errors.js'
+import { invalid, isInvalid, toRpcError, unavailable } from './errors.js'
 import {
   changeError,
   type MemberCalls,
@@ -31,7 +34,7 @@ import {
 import type { CommandAudit } from './etcd/users/command-audit.js'
 import type { Identity } from './etcd/users/identity.js'
 import { addressOf } from './etcd/users/trail.js'
-import type { ServedNode } from './served-node.js'
+import type { RoutingOptions, ServedNode } from './served-node.js'
 import { SignedIntake } from './signed-intake.js'
 import type { ReplySink } from './signed-submissions.js'
 import { type SubmitHooks, serveSubmitStream, unrepliedOutcome } from './submit-stream.js'
@@ -109,12 +112,44 @@ function submitCommand(
   if (reason !== null) throw invalid(reason)
   const sent = identify(told)
   const [asked = sent] = copyIfWasteful([sent])
+  const way = context.metadata('quorate-forward') === 'true' ? { forward: true } : undefined
+  const propose = (reservation: Reservation | null): Promise<SubmitCommandResponse> => {
+    const proposed = proposeCommand(node, asked, { context, way, answered })
+    if (reservation === null) return proposed
+    return proposed
+      .then((response) => {
+        holdUntilSent(context, shrunkTo(reservation, response.answer.length))
+        return response
+      })
+      .finally(() => reservation.release())
+  }
+  const reserved =
+    node.requests.reserveResponse?.(asked, timeoutOf(node, context), context, way) ?? null
+  if (!(reserved instanceof Promise)) return propose(reserved)
+  return reserved.then(propose, (error: unknown) => {
+    throw isInvalid(error)
+      ? error
+      : toRpcError({ type: 'Overloaded', reason: messageOf(error) }, String)
+  })
+}
+
+function proposeCommand(
+  node: ServedNode,
+  asked: Request,
+  {
+    context,
+    way,
+    answered,
+  }: { readonly context: CallContext; readonly way: RoutingOptions | undefined } & Pick<
+    SubmitHooks,
+    'answered'
+  >,
+): Promise<SubmitCommandResponse> {
   return new Promise((resolve, reject) => {
     const { signed } = node.requests
     const endpointOf = (name: NodeId) => node.members.clientEndpointOf(name)
     const timeoutMs = timeoutOf(node, context)
     if (signed == null) {
-      const way = context.metadata('quorate-forward') === 'true' ? { forward: true } : undefined
       node.requests.submit(
         asked,
         timeoutMs,

@@ -7,6 +7,7 @@ import type { ChangeOutcome } from '../consensus/member-change.js'
 import type { TargetFaults } from '../gen/quorate/v1/faults.js'
 import type { DiagnoseResponse, StatusResponse } from '../gen/quorate/v1/quorate.js'
 import type { ReadDone, SubmitDone } from '../replica/driver/outcomes.js'
+import type { Reservation } from '../rpc/types.js'
 import type { Requester } from '../rpc/work-queue.js'
 import type { MemberCalls } from './etcd/member-changes.js'
 import type { SignedSubmissions } from './signed-submissions.js'
@@ -40,6 +41,13 @@ export interface ServedRequests {
    * client has marked the call as meant for the key-value store.
    */
   machineRefusal?(isKeyValue: boolean, request?: Request): string | null
+  /** Reserves the memory of a client's command with a large response, before it is submitted. */
+  reserveResponse?(
+    request: Request,
+    timeoutMs: number,
+    sender: Sender,
+    way?: RoutingOptions,
+  ): Reserved
   /** Submits a request to the log. PBFT skips an ordered read whose `sender` has disconnected. */
   submit(
     request: Request,
@@ -87,7 +95,13 @@ export interface ServedMembers {
   memberAuthority?(): Uint8Array | null
 }
 
-export type Sender = Pick<Requester, 'peer' | 'path' | 'cancelled'>
+export type Sender = Pick<Requester, 'peer' | 'path' | 'cancelled' | 'holdUntilSent'>
+
+/**
+ * The reservation of a write's response, or null if that is small. It is a promise if the write has
+ * to wait. The promise rejects with RpcError if the write must not be proposed.
+ */
+export type Reserved = Reservation | null | Promise<Reservation | null>
 
 export interface RoutingOptions {
   /** Whether a node that does not lead forwards the request, and waits while there is no leader. */

@@ -5,6 +5,7 @@
 
 import { EMPTY } from '../base/bytes.js'
 import { latin1Decode } from '../base/latin1.js'
+import { SMALL_RESPONSE_BYTES_MAX } from '../base/response-size.js'
 import { adminChangeIn } from '../consensus/admin-change.js'
 import { principalOf } from '../consensus/auth.js'
 import type { Keyring } from '../consensus/authentication/keyring.js'
@@ -23,6 +24,8 @@ import type { Entry, Request } from '../consensus/contract.js'
 import type { NodeId } from '../consensus/ids.js'
 import { NO_ANSWER } from '../machine/answers.js'
 import type { UnorderedAnswer } from '../replica/replica.js'
+import type { Reservation } from '../rpc/types.js'
+import { LargeReply } from './large-reply.js'
 import type {
   ReplySink,
   ReplySubscription,
@@ -74,6 +77,8 @@ interface PendingReply {
   readonly answered: RequestResult
   readonly hear: readonly ReplySink[]
   readonly waiting: readonly ReplyWaiter[]
+  /** The memory that was reserved for a large reply, by its read or by one of its waiters. */
+  readonly reservation: Reservation | null
 }
 
 interface Listener {
@@ -89,6 +94,10 @@ interface ReplyBatch {
   bytes: number
   /** The number of replies, including those left out as duplicates. */
   asked: number
+  /** The batch's only reply, if that is large. */
+  readonly alone: PendingReply | null
+  /** Whether an earlier batch has the same large reply for another listener. */
+  readonly isCopy: boolean
 }
 
 const NOT_SIGNED =
@@ -181,10 +190,15 @@ export class SignedReplies implements SignedSubmissions {
     })
   }
 
-  /** Sends the reply to an ordered read that finished only after its entry was applied. */
-  reply(request: Request, answer: Uint8Array): void {
-    this.#answered(request, answer)
+  /**
+   * Sends the reply to an ordered read that finished only after its entry was applied. Releases the
+   * reservation when the reply has been sent.
+   */
+  reply(request: Request, answer: Uint8Array, reservation: Reservation | null = null): void {
+    this.#answered(request, answer, reservation)
     forgetDigest(request)
+    // This runs after the flush, in which the streams take their part of the reservation.
+    if (reservation !== null) this.#setup.later(() => reservation.release())
   }
 
   /** Whether any stream is subscribed to the replies for this request's client key. */
@@ -196,14 +210,18 @@ export class SignedReplies implements SignedSubmissions {
     return latin1Decode(this.#digest(request))
   }
 
-  #answered(request: Request, answer: Uint8Array): void {
+  #answered(request: Request, answer: Uint8Array, reservation: Reservation | null = null): void {
     const digest = this.#digest(request)
     const waiting = this.#takeExpecting(digest)
     const hear: ReplySink[] = []
     for (const one of this.#listeners.get(latin1Decode(principalOf(request.auth))) ?? [])
       hear.push(one.hear)
-    for (const one of waiting) if (one.hear !== null) hear.push(one.hear)
-    if (hear.length + waiting.length > 0) this.#push(request, digest, { answer, hear, waiting })
+    for (const one of waiting) {
+      if (one.hear !== null) hear.push(one.hear)
+      if (answer.length > SMALL_RESPONSE_BYTES_MAX) reservation ??= one.reservation ?? null
+    }
+    if (hear.length + waiting.length > 0)
+      this.#push(request, digest, { answer, hear, waiting }, reservation)
   }
 
   /** Returns the callers that wait for this request, and removes them. */
@@ -230,6 +248,7 @@ export class SignedReplies implements SignedSubmissions {
       PendingReply,
       'hear' | 'waiting'
     >,
+    reservation: Reservation | null = null,
   ): void {
     const { lie = null, voice } = this.#setup
     const told = lie === null ? of.answer : lie(of.answer)
@@ -237,7 +256,14 @@ export class SignedReplies implements SignedSubmissions {
     const { epoch: readEpoch, waiting } = of
     const named = readEpoch === undefined ? digest : readDigest(voice, digest, readEpoch)
     const answered = { session, seq, request: named, answer: told ?? EMPTY, readEpoch }
-    const due = { request, digest, answered, hear: told === null ? [] : of.hear, waiting }
+    const due = {
+      request,
+      digest,
+      answered,
+      hear: told === null ? [] : of.hear,
+      waiting,
+      reservation,
+    }
     if (this.#due.push(due) === 1) this.#setup.later(() => this.#flush())
   }
 
@@ -247,13 +273,31 @@ export class SignedReplies implements SignedSubmissions {
     this.#readBytes = 0
     const told = toldOf(due)
     const view = this.#setup.view()
-    const seals = this.#seals(told, view)
+    // A reply that is alone in its batch is the same for all listeners, so seal it only once.
+    const seals = this.#seals(
+      told.filter(({ isCopy }) => !isCopy),
+      view,
+    )
+    const large = new Map<PendingReply, LargeReply>()
+    let sealed = 0
     // Record the replies in the trace only now: they were queued before the execution was recorded.
     for (const { request, hear } of due) if (hear.length > 0) this.#setup.onReply?.(request)
-    told.forEach(({ hear, answers, asked }, i) => {
-      const voucher = { replica: this.#setup.replica, view, seal: seals[i] ?? EMPTY }
-      hear({ voucher, answers }, asked)
-    })
+    for (const { hear, answers, asked, alone } of told) {
+      let shared = alone === null ? undefined : large.get(alone)
+      const vouched = shared?.vouched ?? {
+        voucher: { replica: this.#setup.replica, view, seal: seals[sealed++] ?? EMPTY },
+        answers,
+      }
+      if (alone !== null && shared === undefined) {
+        shared = new LargeReply(
+          vouched,
+          alone.reservation?.split(alone.answered.answer.length) ?? null,
+        )
+        large.set(alone, shared)
+      }
+      hear(vouched, asked, shared)
+    }
+    for (const shared of large.values()) shared.release()
     for (const { request, answered, waiting } of due)
       for (const one of waiting) one.answered(request, answered.answer)
   }
@@ -304,10 +348,12 @@ function toldOf(due: readonly PendingReply[]): readonly ReplyBatch[] {
   const all: ReplyBatch[] = []
   const newest = new Map<ReplySink, ReplyBatch>()
   const large = new Map<ReplySink, Set<string>>()
-  for (const reply of due)
+  for (const reply of due) {
+    const { answered, reservation } = reply
+    const { length } = answered.answer
+    const alone = length > SEALED_BYTES_MAX || reservation !== null ? reply : null
+    const batchesBefore = all.length
     for (const one of reply.hear) {
-      const { answered } = reply
-      const { length } = answered.answer
       let told = newest.get(one)
       if (length >= LARGE_BYTES) {
         const known = large.get(one) ?? new Set()
@@ -318,8 +364,13 @@ function toldOf(due: readonly PendingReply[]): readonly ReplyBatch[] {
         }
         large.set(one, known.add(key))
       }
-      if (told === undefined || told.bytes + length > SEALED_BYTES_MAX) {
-        told = { hear: one, replies: [], answers: [], bytes: 0, asked: 0 }
+      if (
+        told === undefined ||
+        (alone ?? told.alone) !== null ||
+        told.bytes + length > SEALED_BYTES_MAX
+      ) {
+        const isCopy = alone !== null && all.length > batchesBefore
+        told = { hear: one, replies: [], answers: [], bytes: 0, asked: 0, alone, isCopy }
         newest.set(one, told)
         all.push(told)
       }
@@ -328,5 +379,6 @@ function toldOf(due: readonly PendingReply[]): readonly ReplyBatch[] {
       told.bytes += length
       told.asked++
     }
+  }
   return all
 }

@@ -7,6 +7,8 @@
 import type { RequestResult } from '../consensus/authentication/sealed.js'
 import type { Request } from '../consensus/contract.js'
 import type { NodeId } from '../consensus/ids.js'
+import type { SubmitCommandsResponse } from '../gen/quorate/v1/quorate.js'
+import type { Reservation } from '../rpc/types.js'
 
 /**
  * Replies of one replica, authenticated by `seal`: a signature (Keyring.verifyReplies), or a MAC
@@ -17,15 +19,24 @@ export interface AuthenticatedReplies {
   readonly answers: RequestResult[]
 }
 
+/** A batch with one large reply, in the form in which all streams share it. */
+export interface SharedReply {
+  readonly message: SubmitCommandsResponse
+  /** Returns a share of the message's reservation, or null if it has none. */
+  hold(): Reservation | null
+}
+
 /**
  * Receives a batch of replies. `asked` is the number of requests that it covers, which can exceed
  * the number of replies because a large reply is sent only once.
  */
-export type ReplySink = (vouched: AuthenticatedReplies, asked: number) => void
+export type ReplySink = (vouched: AuthenticatedReplies, asked: number, shared?: SharedReply) => void
 
 export interface ReplyWaiter {
   /** Receives the reply. Null if the client gets it through its subscription instead. */
   readonly hear: ReplySink | null
+  /** The memory that was reserved for a write's reply. The waiter releases what is left of it. */
+  readonly reservation?: Reservation | null
   /** Called after the request was applied and its reply was delivered. */
   answered(request: Request, answer: Uint8Array): void
 }

@@ -4,6 +4,7 @@
  * too many commands in progress, nothing more is read from the stream.
  */
 import { equalBytes } from '../base/bytes.js'
+import { messageOf } from '../base/error-code.js'
 import { latin1Decode } from '../base/latin1.js'
 import { PRINCIPAL_BYTES, principalOf } from '../consensus/auth.js'
 import type { Request } from '../consensus/contract.js'
@@ -13,12 +14,14 @@ import type {
   Result,
   SubmitCommandsRequest,
   SubmitCommandsResponse,
+  VouchedAnswers,
 } from '../gen/quorate/v1/quorate.js'
 import type { SubmitOutcome } from '../replica/driver/outcomes.js'
 import { Code, RpcError } from '../rpc/status.js'
-import type { ServerStream } from '../rpc/types.js'
+import type { Reservation, ServerStream } from '../rpc/types.js'
+import { shrunkTo, THIS_NODE } from '../rpc/work-queue.js'
 import { commandRefusal, toRequest } from './commands.js'
-import { invalid, unavailable } from './errors.js'
+import { invalid, isInvalid, unavailable } from './errors.js'
 import type { Sender, ServedNode } from './served-node.js'
 import { SignedIntake } from './signed-intake.js'
 import type {
@@ -26,6 +29,7 @@ import type {
   ReplySink,
   ReplySubscription,
   ReplyWaiter,
+  SharedReply,
   SignedSubmissions,
 } from './signed-submissions.js'
 
@@ -41,12 +45,25 @@ const SIGNED_MAX = 1_024
 /** The maximum result bytes per message. Retried requests can repeat large results. */
 const BATCH_BYTES_MAX = 1024 * 1024
 
+/**
+ * How long a subscription may keep a large reply from callers that wait for its memory. The reply
+ * is probably for another instance with the same key. If not, the client retries.
+ */
+const OVERHEARD_MS = 1_000
+
 const TO_BE_ORDERED = {
   $case: 'overloaded',
   value: { reason: 'the query has to be ordered' },
 } as const
 
 type SubmitCall = ServerStream<SubmitCommandsRequest, SubmitCommandsResponse>
+
+/** A large reply that waits until the subscribed client has read earlier messages. */
+interface WaitingReply {
+  readonly message: SubmitCommandsResponse
+  readonly reservation: Reservation | null
+  readonly timer: NodeJS.Timeout | undefined
+}
 
 export interface SubmitHooks {
   /** Adds the caller to a command. Throws RpcError if the caller may not send it. */
@@ -87,6 +104,7 @@ class SubmitStream {
   /** Number of queued replies, and their bytes. */
   #vouchedAnswers = 0
   #vouchedBytes = 0
+  readonly #large = new Set<WaitingReply>()
   #refused: Uint8Array[] = []
   #flushDue = false
   #clogged = false
@@ -99,20 +117,23 @@ class SubmitStream {
    * Receives the replies to all requests under the client keys that this stream is subscribed to,
    * whichever replica they were sent to.
    */
-  readonly #hear: ReplySink = (vouched) => {
+  readonly #hear: ReplySink = (vouched, _, shared) => {
     // Drop replies while too many are unread. The client can retry its requests.
     if (this.#vouchedAnswers < INFLIGHT_MAX && this.#vouchedBytes < UNREAD_BYTES_MAX)
-      this.#vouch(vouched)
+      this.#vouch(vouched, shared)
   }
   /** Receives the replies to this stream's own requests, for client keys without a subscription. */
-  readonly #hearOwn: ReplySink = (vouched, asked) => {
+  readonly #hearOwn: ReplySink = (vouched, asked, shared) => {
     this.#inflight -= asked
     // Only a stream with subscriptions may drop replies when its client does not read.
-    if (this.#listening.size > 0) this.#hear(vouched, asked)
-    else this.#vouch(vouched)
+    if (this.#listening.size > 0) this.#hear(vouched, asked, shared)
+    else this.#vouch(vouched, shared)
   }
   readonly #answered: ReplyWaiter['answered'] = (request, answer) => {
     this.#hooks.answered(request, answer)
+    // The client has asked this stream for the reply, so the reply must not be dropped.
+    for (const reply of this.#large)
+      if (reply.reservation !== null && isReplyTo(reply.message, request)) this.#sendLarge(reply)
     this.#inflight--
     this.#regulate()
     this.#finish()
@@ -242,6 +263,7 @@ class SubmitStream {
     this.#held.length = 0
     this.#results = []
     this.#vouched = []
+    for (const reply of this.#large) this.#takeLarge(reply)?.release()
     for (const listening of this.#listening.values()) listening.end()
   }
 
@@ -251,33 +273,71 @@ class SubmitStream {
     const asked = command.timeoutMs > 0 ? command.timeoutMs : commandTimeoutMs
     // Cap the timeout, as for a unary command, so that a client cannot pin a request for weeks.
     const timeoutMs = Math.min(asked, commandTimeoutMs)
-    const { signed } = this.#node.requests
-    if (signed != null && isUnordered(command)) this.#read(signed, request)
-    else if (signed != null) this.#submitSigned(signed, request, timeoutMs)
-    else
-      this.#node.requests.submit(request, timeoutMs, (outcome) => {
-        if (outcome.type === 'Answer') this.#hooks.answered(request, outcome.bytes)
-        this.#answer({ session, seq, outcome: toResult(outcome, this.#node) })
-      })
+    const { requests } = this.#node
+    if (requests.signed != null && isUnordered(command)) return this.#read(requests.signed, request)
+    const reserved =
+      requests.reserveResponse?.(request, timeoutMs, this.#hooks.sender ?? THIS_NODE) ?? null
+    if (!(reserved instanceof Promise)) return this.#propose(request, timeoutMs, reserved)
+    const deadline = performance.now() + timeoutMs
+    reserved.then(
+      (reservation) =>
+        this.#propose(request, Math.max(0, deadline - performance.now()), reservation),
+      (error: unknown) => {
+        const $case = isInvalid(error) ? 'invalid' : 'overloaded'
+        this.#answer({ session, seq, outcome: { $case, value: { reason: messageOf(error) } } })
+      },
+    )
+  }
+
+  #propose(request: Request, timeoutMs: number, reservation: Reservation | null): void {
+    const { requests } = this.#node
+    if (requests.signed != null)
+      return this.#submitSigned(requests.signed, request, timeoutMs, reservation)
+    const { session, seq } = request
+    requests.submit(request, timeoutMs, (outcome) => {
+      if (outcome.type === 'Answer') this.#hooks.answered(request, outcome.bytes)
+      const result = { session, seq, outcome: toResult(outcome, this.#node) }
+      const part = shrunkTo(reservation, bytesOfResult(result))
+      if (part === null) return this.#answer(result)
+      this.#flush()
+      this.#inflight--
+      this.#write({ results: [result], refused: [], vouched: [] }, part)
+      this.#regulate()
+      this.#finish()
+    })
   }
 
   /**
    * Submits a signed request. If this stream is subscribed to the client's key, the reply arrives
    * through that subscription. Otherwise it is signed for this stream alone.
    */
-  #submitSigned(signed: SignedSubmissions, request: Request, timeoutMs: number): void {
+  #submitSigned(
+    signed: SignedSubmissions,
+    request: Request,
+    timeoutMs: number,
+    reservation: Reservation | null,
+  ): void {
     const { session, seq } = request
-    if (signed.stored(request, this.#hearOwn)) return
+    if (signed.stored(request, this.#hearOwn)) return reservation?.release()
     const listens = this.#listening.has(latin1Decode(principalOf(request.auth)))
+    const answered = listens ? this.#answered : this.#hooks.answered
     const expected = signed.expect(request, {
       hear: listens ? null : this.#hearOwn,
-      answered: listens ? this.#answered : this.#hooks.answered,
+      reservation,
+      answered:
+        reservation === null
+          ? answered
+          : (...reply) => {
+              reservation.release()
+              answered(...reply)
+            },
     })
     this.#node.requests.submit(
       request,
       timeoutMs,
       (outcome) => {
         if (!expected.callOff()) return
+        reservation?.release()
         this.#answer({ session, seq, outcome: toResult(unrepliedOutcome(outcome), this.#node) })
       },
       { forward: true, isBroadcast: true },
@@ -302,13 +362,53 @@ class SubmitStream {
     this.#flushSoon()
   }
 
-  #vouch(vouched: AuthenticatedReplies): void {
+  #vouch(vouched: AuthenticatedReplies, shared?: SharedReply): void {
     if (this.#closed) return
-    this.#vouched.push(vouched)
+    if (shared === undefined) this.#vouched.push(vouched)
+    else this.#queueLarge(shared.message, shared.hold())
     this.#vouchedAnswers += vouched.answers.length
     this.#vouchedBytes += bytesOfVouched(vouched)
     // Flush immediately, because signed replies arrive already batched.
     this.#flush()
+  }
+
+  #queueLarge(message: SubmitCommandsResponse, reservation: Reservation | null): void {
+    const dropIfContended = (): void => {
+      if (reservation?.isContended() !== true) return
+      this.#takeLarge(reply)?.release()
+      this.#finish()
+    }
+    const mayWait = reservation !== null && this.#listening.size > 0
+    const timer = mayWait ? setInterval(dropIfContended, OVERHEARD_MS).unref() : undefined
+    const reply = { message, reservation, timer }
+    this.#large.add(reply)
+  }
+
+  /** Removes a waiting reply, and returns its reservation. */
+  #takeLarge(reply: WaitingReply): Reservation | null {
+    this.#large.delete(reply)
+    clearInterval(reply.timer)
+    for (const one of reply.message.vouched) this.#uncount(one)
+    return reply.reservation
+  }
+
+  #sendLarge(reply: WaitingReply): void {
+    this.#write(reply.message, this.#takeLarge(reply))
+  }
+
+  #uncount(vouched: AuthenticatedReplies | VouchedAnswers): void {
+    this.#vouchedAnswers -= vouched.answers.length
+    this.#vouchedBytes -= bytesOfVouched(vouched)
+  }
+
+  #write(message: SubmitCommandsResponse, reservation: Reservation | null = null): void {
+    const stream = this.#stream
+    if (reservation !== null && stream.writeReserved !== undefined) {
+      if (!stream.writeReserved(message, reservation)) this.#clogged = true
+      return
+    }
+    if (!stream.write(message)) this.#clogged = true
+    reservation?.release()
   }
 
   #flushSoon(): void {
@@ -323,19 +423,21 @@ class SubmitStream {
     if (this.#closed || this.#unsent === 0) return
     const results = this.#results.splice(0, countUpTo(this.#results, bytesOfResult))
     const vouched = this.#vouched.splice(0, countUpTo(this.#vouched, bytesOfVouched))
-    for (const one of vouched) {
-      this.#vouchedAnswers -= one.answers.length
-      this.#vouchedBytes -= bytesOfVouched(one)
-    }
+    for (const one of vouched) this.#uncount(one)
     const refused = this.#refused.splice(0)
-    if (!this.#stream.write({ results, refused, vouched })) this.#clogged = true
+    if (results.length + vouched.length + refused.length > 0)
+      this.#write({ results, refused, vouched })
+    for (const reply of this.#large) {
+      this.#sendLarge(reply)
+      if (this.#listening.size > 0) break
+    }
     if (this.#unsent > 0) this.#flushSoon()
     this.#regulate()
     this.#finish()
   }
 
   get #unsent(): number {
-    return this.#results.length + this.#vouched.length + this.#refused.length
+    return this.#results.length + this.#vouched.length + this.#large.size + this.#refused.length
   }
 
   #regulate(): void {
@@ -374,7 +476,12 @@ function bytesOfResult({ outcome }: Result): number {
   return outcome?.$case === 'answer' ? outcome.value.length : 0
 }
 
-function bytesOfVouched({ answers }: AuthenticatedReplies): number {
+function isReplyTo({ vouched }: SubmitCommandsResponse, { session, seq }: Request): boolean {
+  const reply = vouched[0]?.answers[0]
+  return reply?.session === session && reply.seq === seq
+}
+
+function bytesOfVouched({ answers }: AuthenticatedReplies | VouchedAnswers): number {
   let bytes = 0
   for (const { answer } of answers) bytes += answer.length
   return bytes

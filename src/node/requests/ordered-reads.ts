@@ -19,6 +19,10 @@ import type { Reads } from './reads.js'
 
 /** Maximum number of unfinished reads, each of which pins a revision. */
 const UNFINISHED_MAX = 8_192
+/** A reply is in memory as the result, as the input of its digest, and as the message. */
+const REPLY_COPIES = 3
+/** A caller of this replica needs the result until it has made its own copy. */
+const SUBMITTER_COPIES = 2
 
 const SKIPPED: SubmitOutcome = { type: 'Overloaded', reason: 'too many costly reads are waiting' }
 const TIMED_OUT: SubmitOutcome = { type: 'Indeterminate', reason: 'the deadline passed' }
@@ -28,7 +32,7 @@ interface Parts {
   readonly replies: Pick<SignedReplies, 'keyOf' | 'hasListener' | 'reply'>
   readonly reads: Pick<Reads, 'continueOrdered'>
   readonly queue: WorkQueue
-  readonly clock: Pick<Clock, 'now' | 'soon'>
+  readonly clock: Pick<Clock, 'now'>
   /**
    * How long a read may wait if its client only listens to this replica, so that the client's
    * deadline is unknown.
@@ -85,7 +89,7 @@ export class OrderedReads {
       earlier.orderedAt = clock.now()
       return NO_ANSWER
     }
-    const meter = { responseBytes: 0 }
+    const meter = { responseBytes: 0, keepsRevision: true }
     const signer = { principal: principalOf(request.auth) }
     const begun = machine.queryInSteps(request.command, signer, meter)
     if (ArrayBuffer.isView(begun)) return encodeOk(begun)
@@ -95,11 +99,23 @@ export class OrderedReads {
       return NO_ANSWER
     }
     this.#unfinished.set(key, { orderedAt: clock.now() })
-    const job: Job = queue.open(this.#requesterOf(request, key, () => job.startedAt !== null))
-    void reads.continueOrdered(begun, meter, job).then(
+    let reservation: Reservation | null = null
+    const job: Job = queue.open({
+      ...this.#requesterOf(request, key, () => job.startedAt !== null),
+      holdUntilSent: (held) => {
+        reservation = held
+      },
+    })
+    const read = { job, meter, query: request.command, copies: REPLY_COPIES }
+    void reads.continueOrdered(begun, read).then(
       (result) => {
         const bytes = encodeOk(result)
-        replies.reply(request, bytes)
+        for (const { requester } of this.#submitters.get(key) ?? []) {
+          if (requester.holdUntilSent === undefined) continue
+          const part = reservation?.split(SUBMITTER_COPIES * meter.responseBytes) ?? null
+          if (part !== null) requester.holdUntilSent(part)
+        }
+        replies.reply(request, bytes, reservation)
         this.#endAll(key, { type: 'Answer', bytes })
       },
       () => this.#endAll(key, SKIPPED),
@@ -125,9 +141,7 @@ export class OrderedReads {
       return Math.max(0, deadline - clock.now())
     }
     const { peer, path } = first?.requester ?? { peer: 'a client of another replica' }
-    // Release the reservation soon, once the signed reply counts against its stream or handler.
-    const holdUntilSent = ({ release }: Reservation): void => clock.soon(release)
-    return { ...THIS_NODE, peer, path, remainingMs, holdUntilSent }
+    return { ...THIS_NODE, peer, path, remainingMs }
   }
 
   #endAll(key: string, outcome: SubmitOutcome): void {

@@ -24,8 +24,11 @@ type Begun = Uint8Array | Steps<Uint8Array>
 interface Read {
   readonly job: Job
   readonly meter: QueryMeter
-  /** What is needed to run the query again after a wait. Null if it must keep its revision. */
-  readonly restart: { readonly query: Uint8Array; readonly signer: Signer } | null
+  readonly query: Uint8Array
+  /** Who signs the query when it restarts after a wait. Null if it must keep its revision. */
+  readonly signer: Signer | null
+  /** How many times the response is in memory until it is sent. */
+  readonly copies: number
 }
 
 export class Reads {
@@ -49,7 +52,7 @@ export class Reads {
     const meter = { responseBytes: 0 }
     const begun = this.#begin(query, signer, meter)
     if (ArrayBuffer.isView(begun)) return begun
-    const read = { job: this.#queue.open(requester), meter, restart: { query, signer } }
+    const read = { job: this.#queue.open(requester), meter, query, signer, copies: 1 }
     // Only a query's first time slice may run at once, since the caller's own request rate limits
     // that. Later slices must queue.
     if (!(begun instanceof Promise)) return this.#finish(begun, read, true)
@@ -57,8 +60,24 @@ export class Reads {
   }
 
   /** Finishes a query at the revision at which it began, even if it has to wait. */
-  continueOrdered(steps: Steps<Uint8Array>, meter: QueryMeter, job: Job): Promise<Uint8Array> {
-    return this.#finish(steps, { job, meter, restart: null }, false)
+  continueOrdered(steps: Steps<Uint8Array>, read: Omit<Read, 'signer'>): Promise<Uint8Array> {
+    return this.#finish(steps, { ...read, signer: null }, false)
+  }
+
+  /** Runs steps that collect nothing, and so need no slot. Rejects if the job's caller leaves. */
+  async measure(steps: Steps<number>, job: Job): Promise<number> {
+    let measured = 0
+    let count = 0
+    const query = (function* (): Steps<Uint8Array> {
+      measured = yield* steps
+      return EMPTY
+    })()
+    const mayContinue = (): boolean => count++ % STEPS_PER_CHECK > 0 || !isAbandoned(job.requester)
+    await new Promise((ended, failed) =>
+      this.#running.queue.runQuery({ steps: query, mayContinue, ended, failed }, false),
+    )
+    this.#queue.requireWanted(job)
+    return measured
   }
 
   /** Runs a query's first step: at once, or after the log entries that are being applied. */
@@ -97,7 +116,7 @@ export class Reads {
   /** Runs a query's steps. The result is null if the query has to wait, or its caller has gone. */
   #advance(
     steps: Steps<Uint8Array>,
-    { job, meter }: Read,
+    { job, meter, copies }: Read,
     isImmediate: boolean,
   ): Promise<{ readonly result: Uint8Array | null; readonly isLong: boolean }> {
     const queue = this.#queue
@@ -105,7 +124,7 @@ export class Reads {
     const mayContinue = (): boolean => {
       if (count++ % STEPS_PER_CHECK === 0 && isAbandoned(job.requester)) return false
       // Once the response's size is known, only copying remains, which needs memory but no slot.
-      if (meter.responseBytes > 0) return queue.tryReserve(job, meter.responseBytes)
+      if (meter.responseBytes > 0) return queue.tryReserve(job, copies * meter.responseBytes)
       return count <= SHORT_STEPS_MAX || queue.tryStart(job)
     }
     return new Promise((resolve, failed) => {
@@ -117,19 +136,19 @@ export class Reads {
 
   /** Waits for a queue slot or memory. Returns the remaining steps, or the restarted query. */
   async #wait(steps: Steps<Uint8Array>, read: Read, slot: boolean): Promise<Begun> {
-    const { job, meter, restart } = read
-    const { responseBytes } = meter
+    const { job, meter, query, signer } = read
+    const responseBytes = read.copies * meter.responseBytes
     this.#queue.requireWanted(job)
-    if (restart === null) {
-      // While it waits, a long query may hold as much memory as its response will take.
-      const heldBytes = Math.max(SHORT_QUERY_BYTES, slot ? responseBytes : 0)
+    if (signer === null) {
+      meter.rewind?.()
+      const heldBytes = meter.rewind === undefined ? SHORT_QUERY_BYTES : query.length
       await this.#queue.wait(job, { slot, responseBytes, heldBytes })
       return steps
     }
     steps.return(EMPTY)
-    await this.#queue.wait(job, { slot, responseBytes, heldBytes: restart.query.length })
+    await this.#queue.wait(job, { slot, responseBytes, heldBytes: query.length })
     meter.responseBytes = 0
-    return this.#begin(restart.query, restart.signer, meter)
+    return this.#begin(query, signer, meter)
   }
 
   get #running(): RunningReplica {

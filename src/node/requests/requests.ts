@@ -3,10 +3,12 @@
 import { messageOf } from '../../base/error-code.js'
 import type { Request } from '../../consensus/contract.js'
 import { REFUSED_BY_CHECK } from '../../machine/answers.js'
+import { decodeCall } from '../../machine/auth/caller.js'
 import { AUTH_ERRORS } from '../../machine/auth/errors.js'
 import { machineDisplayName } from '../../machine/identity.js'
 import { CommandTag, decodeCommand } from '../../machine/kv/commands.js'
 import { KV_ERRORS } from '../../machine/kv/errors.js'
+import { plainPutsOf } from '../../machine/kv/plain-puts.js'
 import type { ReadDone, SubmitDone } from '../../replica/driver/outcomes.js'
 import type { AskOptions } from '../../replica/driver/setup.js'
 import {
@@ -20,9 +22,10 @@ import type { UsersParts } from '../../server/etcd/auth-service.js'
 import type { EtcdBackend } from '../../server/etcd/backend.js'
 import { ownCommand } from '../../server/etcd/users/identity.js'
 import { AuditTrail } from '../../server/etcd/users/trail.js'
-import type { RoutingOptions, Sender, ServedRequests } from '../../server/served-node.js'
+import type { Reserved, RoutingOptions, Sender, ServedRequests } from '../../server/served-node.js'
 import type { SignedReplies } from '../../server/signed-replies.js'
 import type { Node } from '../node.js'
+import { LargeWrites } from './large-writes.js'
 import { OrderedReads } from './ordered-reads.js'
 import { Reads } from './reads.js'
 import { featuresOfNewCluster, SendersFeatureGate } from './senders.js'
@@ -55,6 +58,8 @@ export class Requests implements ServedRequests {
     readonly json: WorkQueue
     readonly passwords?: WorkQueue
   }
+  /** Null with a custom machine. */
+  readonly largeWrites: LargeWrites | null
   readonly #reads: Reads
   /** Executes the key-value reads that PBFT has ordered. Null with Raft or a custom machine. */
   readonly #orderedReads: OrderedReads | null
@@ -72,6 +77,7 @@ export class Requests implements ServedRequests {
       ...protocol.submitting,
       forward: true,
       sessions: SESSIONS,
+      isStore: kv !== null,
       ...(kv === null ? {} : { isRefusal: isRefusedForAlarm }),
     })
     const canSubmit = protocol.submitting.refusal === undefined
@@ -87,6 +93,16 @@ export class Requests implements ServedRequests {
       ...(passwords === undefined ? {} : { passwords }),
     }
     this.#reads = new Reads(node.replica, this.queues.reads)
+    this.largeWrites =
+      kv === null
+        ? null
+        : new LargeWrites({
+            store: kv,
+            queue: this.queues.reads,
+            reads: this.#reads,
+            refusal: (command, bytes) =>
+              node.data.store?.space.deletionRefusal(() => command, bytes) ?? null,
+          })
     this.#orderedReads =
       kv === null || this.signed === null
         ? null
@@ -156,8 +172,31 @@ export class Requests implements ServedRequests {
     if (space?.exceedsReserve(decode, command.length))
       return `${REFUSED_BY_CHECK}: ${KV_ERRORS.noSpace.message}`
     if (command[0] !== CommandTag.DELETE_RANGE && command[0] !== CommandTag.TXN) return null
-    const why = space?.deletionRefusal(decode) ?? null
+    const why = space?.deletionRefusal(decode, 0) ?? null
     return why === null ? null : `${REFUSED_BY_CHECK}: ${why}`
+  }
+
+  reserveResponse(
+    request: Request,
+    timeoutMs: number,
+    sender: Sender,
+    way?: RoutingOptions,
+  ): Reserved {
+    const { replica } = this.#node
+    const { kv } = replica
+    if (kv === null || request.session === 0 || request.readOnly === true) return null
+    const bytes =
+      request.command[0] === CommandTag.AS ? decodeCall(request.command).command : request.command
+    if (bytes[0] !== CommandTag.DELETE_RANGE && bytes[0] !== CommandTag.TXN) return null
+    // A follower that only names the leader must do so at once.
+    if (this.signed === null && !replica.leads && way?.forward !== true) return null
+    const isExecuted = (): boolean => replica.machine.storedAnswer(request) !== null
+    if (plainPutsOf(bytes) !== null || isExecuted()) return null
+    const command = kv.checked.toPropose(bytes)
+    const reserved = this.largeWrites?.reserveInSession(command, request, sender, timeoutMs) ?? null
+    if (!(reserved instanceof Promise)) return reserved
+    // Do not reject a retry whose earlier attempt was executed during the wait.
+    return reserved.catch((error: unknown) => (isExecuted() ? null : Promise.reject(error)))
   }
 
   submit(

@@ -11,13 +11,14 @@ import { utf8Decode } from '../../base/utf8.js'
 import { AUTH_ERRORS } from '../../machine/auth/errors.js'
 import { needsSpace } from '../../machine/kv/alarms.js'
 import { type CheckedCommands, decodeChecked } from '../../machine/kv/checked-commands.js'
-import { type CommandTag, encodeCommand } from '../../machine/kv/commands.js'
+import { type Command, type CommandTag, encodeCommand } from '../../machine/kv/commands.js'
 import { plainPutsOf } from '../../machine/kv/plain-puts.js'
 import { PutFields } from '../../machine/kv/put-fields.js'
 import { firstStep, stepAfterRead } from '../../replica/etcd/requests.js'
 import { Code, RpcError } from '../../rpc/status.js'
-import type { CallContext } from '../../rpc/types.js'
-import type { Requester, WorkQueue } from '../../rpc/work-queue.js'
+import type { CallContext, Reservation } from '../../rpc/types.js'
+import { holdUntilSent, type Requester, type WorkQueue } from '../../rpc/work-queue.js'
+import type { Reserved } from '../served-node.js'
 import type { CommandOutcome, EtcdBackend } from './backend.js'
 import { codeOf, etcdError, machineError, notServing } from './errors.js'
 import type { Headers } from './header.js'
@@ -36,6 +37,10 @@ export interface CommandParts {
   readonly checked?: CheckedCommands | undefined
   /** Limits the memory of large responses. If absent, the port limits them after they are built. */
   readonly responses?: WorkQueue | undefined
+  /** Reserves a write's large response before the write is proposed. Absent without a store. */
+  readonly writes?:
+    | { reserve(command: Command, requestBytes: number, caller: Requester): Reserved }
+    | undefined
   /** Identifies and authorizes callers. Absent if the cluster cannot have users. */
   readonly identity?: Identity
 }
@@ -112,7 +117,7 @@ async function run(
     await backend.read(Math.min(caller.remainingMs(), backend.commandTimeoutMs))
   if (space.needsCompaction(decoded, command.length)) await space.makeSpace(decoded, command.length)
   space.admit(decoded, command.length)
-  const timeoutMs = Math.min(caller.remainingMs(), backend.commandTimeoutMs)
+  let timeoutMs = Math.min(caller.remainingMs(), backend.commandTimeoutMs)
   // Add the caller at the last moment: authentication may be enabled while a read is confirmed.
   const sent = () => parts.identity?.withCaller(caller, command) ?? command
   let step = firstStep(decoded, backend)
@@ -126,10 +131,26 @@ async function run(
   for (;;)
     switch (step.type) {
       case 'Order': {
-        const outcome = await backend.submit(sent(), timeoutMs, step.readOnly, caller)
-        if (isOvertaken(parts, caller, outcome)) return run(parts, command, caller)
-        if (outcome.type !== 'Result') throw etcdError(outcome)
-        return complete(parts, outcome.result, caller)
+        const held: Held = { reservation: null }
+        try {
+          const reserved = parts.writes?.reserve(decoded, command.length, caller) ?? null
+          if (reserved instanceof Promise) {
+            held.reservation = await reserved
+            // Other writes may have filled the store meanwhile.
+            space.admit(decoded, command.length)
+            timeoutMs = Math.min(caller.remainingMs(), backend.commandTimeoutMs)
+          } else held.reservation = reserved
+          const requester = step.readOnly ? holdingIn(held, caller) : caller
+          const outcome = await backend.submit(sent(), timeoutMs, step.readOnly, requester)
+          if (!isOvertaken(parts, caller, outcome)) {
+            if (outcome.type !== 'Result') throw etcdError(outcome)
+            const response = complete(parts, outcome.result, caller, held.reservation)
+            return response instanceof Promise ? await response : response
+          }
+        } finally {
+          held.reservation?.release()
+        }
+        return run(parts, command, caller)
       }
       case 'Query': {
         if (backend.query === null) throw new Error('a query needs a local store')
@@ -153,11 +174,39 @@ async function run(
     }
 }
 
-/** Turns the machine's result into the response. Throws RpcError. */
+/** The memory that was reserved for an ordered request's response. */
+interface Held {
+  reservation: Reservation | null
+}
+
+/** Wraps the caller of an ordered read, so that `held` receives the reservation of its result. */
+function holdingIn(held: Held, caller: Requester): Requester {
+  return {
+    get peer() {
+      return caller.peer
+    },
+    path: caller.path,
+    get cancelled() {
+      return caller.cancelled
+    },
+    remainingMs: () => caller.remainingMs(),
+    onCancelled: (callback) => caller.onCancelled(callback),
+    holdUntilSent: (reservation) => {
+      held.reservation?.release()
+      held.reservation = reservation
+    },
+  }
+}
+
+/**
+ * Turns the machine's result into the response. Throws RpcError. The caller releases what is left
+ * of the reservation.
+ */
 function complete(
   { headers, responses }: CommandParts,
   result: Uint8Array,
   caller: CommandCall,
+  reservation: Reservation | null = null,
 ): Uint8Array | Promise<Uint8Array> {
   const response = payload(result)
   const { length } = response
@@ -167,6 +216,10 @@ function complete(
   const inPlace = headers.completeInPlace(result)
   if (inPlace !== null) return inPlace
   const copy = () => completeLater(headers, response)
+  const part = reservation?.split(length) ?? null
+  if (part !== null) return copy().finally(() => holdUntilSent(caller, part))
+  // The response is larger than expected. Release first, or it could wait for its own bytes.
+  reservation?.release()
   const need = { slot: false, responseBytes: length, heldBytes: length, isExecuted: true }
   return responses?.run(caller, need, copy) ?? copy()
 }

@@ -38,6 +38,7 @@ export interface EtcdParts extends MemberView, Pick<WatchParts, 'refuses'> {
   readonly defragmenter?: CommandParts['defragmenter']
   readonly checked?: CommandParts['checked']
   readonly responses?: CommandParts['responses']
+  readonly writes?: CommandParts['writes']
   readonly hub: WatchHub
   readonly members: () => readonly ListedMember[]
   readonly trail?: AuditTrail
@@ -62,9 +63,9 @@ export interface EtcdParts extends MemberView, Pick<WatchParts, 'refuses'> {
 
 export function etcdRoutesOf(parts: EtcdParts): Route[] {
   const { backend, headers, ids, store, hub, members, space } = parts
-  const { users = null, defragmenter, responses } = parts
+  const { users = null, defragmenter, responses, writes } = parts
   const identity = users === null ? {} : { identity: users.identity }
-  const commands = { backend, headers, space, defragmenter, responses, ...identity }
+  const commands = { backend, headers, space, defragmenter, responses, writes, ...identity }
   const timed = parts.times === undefined ? {} : { times: parts.times }
   const caughtUp = () => backend.caughtUp()
   const routes = [

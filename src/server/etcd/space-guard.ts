@@ -74,7 +74,7 @@ const CHECKS_LEADING = 2
 /** Deletions that need no more memory than this are always accepted. */
 const SMALL_DELETION_BYTES = 4 * 1024 * 1024
 /** A response is in memory twice: the session keeps the result, and the caller gets a copy. */
-const RESPONSE_COPIES = 2
+export const RESPONSE_COPIES = 2
 const REQUEST_BYTES_MAX = 1.5 * 1024 * 1024
 
 export class SpaceGuard {
@@ -154,9 +154,9 @@ export class SpaceGuard {
   }
 
   /**
-   * Enforces the quota for commands that bypass `admit`. Returns null unless the store is above its
-   * quota without an alarm. Otherwise it resolves when history was compacted, or the alarm was
-   * raised.
+   * Enforces the quota for commands that bypass `admit`. If the store is above its quota without an
+   * alarm, this starts an attempt to compact or to raise the alarm. Returns the attempt that is in
+   * flight, or null. The attempt may end with neither, for example after a timeout.
    */
   enforceQuota(): Promise<void> | null {
     if (!this.#exceedsQuota(0) || !this.#isOver(0) || this.#isAnyActive()) return this.#enforcing
@@ -361,7 +361,7 @@ export class SpaceGuard {
 
   #admitDeletions(command: Command): void {
     if (command.type !== 'DeleteRange' && command.type !== 'Txn') return
-    const why = this.deletionRefusal(() => command)
+    const why = this.deletionRefusal(() => command, 0)
     if (why !== null) throw new RpcError(Code.INVALID_ARGUMENT, `quorate: ${why}`)
   }
 
@@ -369,16 +369,16 @@ export class SpaceGuard {
    * Returns why a write may need more memory than is free, or null. A store may be too large to be
    * deleted at once if it was filled with more memory, or by 0.3.0. A response cannot be rejected
    * once its command is in the log. The command is decoded only if memory is scarce enough for
-   * either to matter.
+   * either to matter. `responseBytes` is the size of the response, by default an estimate.
    */
-  deletionRefusal(decode: () => Command): string | null {
+  deletionRefusal(decode: () => Command, responseBytes?: number): string | null {
     const { store, pages, memory } = this.#parts
     if (pages === undefined || store.space === undefined) return null
     const { emptyingBytes } = store.space
     if (emptyingBytes + RESPONSE_COPIES * ANSWER_BYTES_MAX <= pages.bytesMax) return null
     const command = decode()
     const isTooLarge = emptyingBytes > GROWTH_MIN * pages.bytesMax
-    const ofResponse = RESPONSE_COPIES * store.space.responseBytes(command)
+    const ofResponse = RESPONSE_COPIES * (responseBytes ?? store.space.responseBytes(command))
     const bytes = ofResponse + (isTooLarge ? store.space.deletionBytes(command) : 0)
     if (bytes <= SMALL_DELETION_BYTES) return null
     if (bytes + SMALL_DELETION_BYTES > pages.freeBytes()) memory?.collectResponses?.()

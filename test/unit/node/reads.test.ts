@@ -17,7 +17,7 @@ import { Code } from '../../../src/rpc/status.js'
 import { WorkQueue } from '../../../src/rpc/work-queue.js'
 import { TestCaller } from '../../support/caller.js'
 import { simulatedSurroundings } from '../../support/surroundings.js'
-import { command, range, speak } from '../machine/helpers.js'
+import { command, op, range, speak, txn } from '../machine/helpers.js'
 
 const MIB = 1024 * 1024
 const LONG = command.range(
@@ -27,7 +27,11 @@ const SHORT = command.range(range({ key: 'k', rangeEnd: 'l', limit: 50 }))
 const LARGE = command.range(range({ key: 'v', rangeEnd: 'w' }))
 const PAGE = command.range(range({ key: 'v0' }))
 
-function rig({ features = featureSet(['concurrentReads']), entryAnswerBytesMax = MIB } = {}) {
+function rig({
+  features = featureSet(['concurrentReads']),
+  entryAnswerBytesMax = MIB,
+  waitersMax = 99,
+} = {}) {
   const kv = new KvMachine({ ...KV_LIMITS, stepKeys: 1 })
   const store = speak(kv)
   for (let i = 0; i < 400; i++) store.put({ key: `k${i}` })
@@ -42,7 +46,7 @@ function rig({ features = featureSet(['concurrentReads']), entryAnswerBytesMax =
   const running = { queue: new MachineQueue(machine, {} as never, { ...around, clock }) }
   const queue = new WorkQueue({
     width: 1,
-    waitersMax: 99,
+    waitersMax,
     responseBytesMax: MIB,
     heldBytesMax: 2 * MIB,
   })
@@ -186,11 +190,36 @@ describe('an ordered read', () => {
   })
 
   it('gets no reply if too many wait already', async () => {
-    const { kv, queue, client, apply, until } = replica()
+    const { kv, queue, client, apply, until } = replica({ waitersMax: 2 })
     apply(...[1, 2, 3, 4, 5].map((seq) => read(seq)))
     await until(() => kv.pins === 0)
     expect([client.replies.size, queue.counts.rejected]).toEqual([3, 2])
   })
+
+  it('holds only its request while it waits, so that many can wait', async () => {
+    const { kv, queue, client, apply, until } = replica()
+    apply(...Array.from({ length: 20 }, (_, seq) => read(seq)))
+    await until(() => kv.pins === 0)
+    expect([client.replies.size, queue.counts.rejected]).toEqual([20, 0])
+  })
+
+  it.each(['range', 'transaction'])(
+    'returns an old revision that was compacted while its %s waited',
+    async (kind) => {
+      const { kv, store, queue, client, apply, until } = replica()
+      const old = range({ key: 'k', rangeEnd: 'l', revision: kv.revision - 50 })
+      const query =
+        kind === 'range' ? command.range(old) : command.txn(txn({ success: [op.range(old)] }))
+      const wanted = encodeOk(kv.query(query))
+      apply(read(1), read(2, query))
+      await until(() => queue.waiting === 1)
+      store.del({ key: 'k', rangeEnd: 'l' })
+      store.compact(kv.revision)
+      while (kv.collect(100)) {}
+      await until(() => client.replies.size === 2)
+      expect([client.replies.get(2), kv.pins]).toEqual([wanted, 0])
+    },
+  )
 
   it('answers a caller of this replica, and stops when that caller leaves', async () => {
     const { kv, client, ordered, apply, until } = replica()

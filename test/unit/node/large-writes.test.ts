@@ -1,0 +1,88 @@
+/** What a member reserves for a write's response, and when it rejects the write. */
+import { expect, it } from 'vitest'
+import { finish, type Steps } from '../../../src/base/steps.js'
+import { decodeCommand } from '../../../src/machine/kv/commands.js'
+import { KvMachine } from '../../../src/machine/kv/kv-machine.js'
+import { LargeWrites } from '../../../src/node/requests/large-writes.js'
+import { Code } from '../../../src/rpc/status.js'
+import type { Reservation } from '../../../src/rpc/types.js'
+import { WorkQueue } from '../../../src/rpc/work-queue.js'
+import { TestCaller } from '../../support/caller.js'
+import { command, del, op, speak, txn } from '../machine/helpers.js'
+
+const deletion = (key: string) =>
+  decodeCommand(command.del(del({ key, rangeEnd: `${key}~`, prevKv: true })))
+
+/** `jobs` has 140 KB, most of it in its first key. `pods` has 2 MB. */
+function rig(freeBytes = Number.POSITIVE_INFINITY) {
+  const store = new KvMachine()
+  const { put } = speak(store)
+  const value = 'x'.repeat(100_000)
+  put({ key: 'jobs/index', value })
+  for (let i = 0; i < 2_000; i++) put({ key: `jobs/x${i}` })
+  for (let i = 0; i < 20; i++) put({ key: `pods/${i}`, value })
+  const queue = new WorkQueue({ width: 1, waitersMax: 9, responseBytesMax: 6e6, heldBytesMax: 99 })
+  const writes = new LargeWrites({
+    store,
+    queue,
+    reads: { measure: async (steps: Steps<number>) => finish(steps) },
+    refusal: (_, bytes) => (bytes > freeBytes ? 'too little memory' : null),
+  })
+  return { store, queue, writes }
+}
+
+it('reserves two copies of a large response without yielding, and nothing for a small one', () => {
+  const { queue, writes } = rig()
+  expect(writes.reserve(deletion('jobs/x'), 1, new TestCaller())).toBeNull()
+  const reservation = writes.reserve(deletion('pods'), 1, new TestCaller()) as Reservation
+  expect(queue.reservedBytes / 1e6).toBeCloseTo(4)
+  reservation.release()
+  expect(queue.reservedBytes).toBe(0)
+})
+
+it('measures a response before it rejects the write', async () => {
+  const { store, queue, writes } = rig(1e6)
+  expect(store.space.responseBytes(deletion('jobs'))).toBeGreaterThan(1e6)
+  await expect(writes.reserve(deletion('pods'), 1, new TestCaller())).rejects.toMatchObject({
+    code: Code.INVALID_ARGUMENT,
+    message: 'quorate: too little memory',
+  })
+  await writes.reserve(deletion('jobs'), 1, new TestCaller())
+  expect(queue.reservedBytes / 1e6).toBeCloseTo(0.28, 1)
+})
+
+it('measures in steps, and stops at the limit of a range and of a response', () => {
+  const { space } = rig().store
+  const measure = (...success: ReturnType<typeof op.put>[]) => {
+    const writing = txn({ success: [op.put({ key: 'a' }), ...success] })
+    const steps = space.measureResponse(decodeCommand(command.txn(writing)))
+    for (let count = 0; ; count++) {
+      const { done, value } = steps.next()
+      if (done) return { count, mb: Math.round(value / 1e6) }
+    }
+  }
+  const pods = { key: 'pods', rangeEnd: 'pods~' }
+  expect(measure(op.range({ key: 'jobs', rangeEnd: 'jobs~' })).count).toBeGreaterThan(99)
+  expect(measure(op.range({ ...pods, limit: 10 })).mb).toBe(1)
+  const half = op.txn({ success: Array.from({ length: 100 }, () => op.range(pods)) })
+  const [two, four] = [measure(half, half), measure(half, half, half, half)]
+  expect([two.mb, four]).toEqual([268, two])
+})
+
+it("lets no large write pass an earlier one of its client's session", async () => {
+  const { writes } = rig()
+  const unread = writes.reserve(deletion('pods'), 1, new TestCaller()) as Reservation
+  const admitted: string[] = []
+  const send = async (prefix: string, session: number) => {
+    const request = { session, seq: 1, ackedThrough: 0, command: Uint8Array.of(1) }
+    const reserved = writes.reserveInSession(deletion(prefix), request, new TestCaller(), 60_000)
+    const reservation = await reserved
+    admitted.push(`${prefix} ${session}`)
+    reservation?.release()
+  }
+  const ofFirst = [send('pods', 1), send('jobs', 1)]
+  await send('jobs', 2)
+  unread.release()
+  await Promise.all(ofFirst)
+  expect(admitted).toEqual(['jobs 2', 'pods 1', 'jobs 1'])
+})
