@@ -12,7 +12,11 @@ export function appliedChecks(
   if (load === 'overload') return { throughput: saw('load-shed'), admits: saw('burst-queued') }
   if (load === 'cpu-overload') return { throughput: saw('load-shed') }
   if (load === 'costly-reads')
-    return { read: saw('read-across-compaction'), recovers: saw('read-dropped') }
+    return {
+      read: saw('read-across-compaction'),
+      recovers: saw('read-dropped'),
+      'exactly-once': saw('write-resent'),
+    }
   if (load === 'starvation')
     return {
       outage: saw('requests-delayed'),

@@ -1,6 +1,6 @@
 /**
  * Callers abandon long and large reads, while the store is compacted and leaders change. Each
- * response must match one revision, and afterwards no member may hold resources for those reads.
+ * response must match one revision, and afterwards no member may hold resources for any caller.
  */
 import { isDeepStrictEqual } from 'node:util'
 import { latin1Decode } from '../base/latin1.js'
@@ -16,6 +16,7 @@ import { check } from '../sim/checkers/violation.js'
 import { useKeys, write } from './clients/keys.js'
 import { attempt, type Cluster } from './cluster.js'
 import { withoutPadding } from './history.js'
+import { LargeWrites } from './large-writes.js'
 import type { Member } from './member.js'
 import { COSTLY_READS } from './plan.js'
 
@@ -51,6 +52,7 @@ export class CostlyReads {
     await Promise.all([
       useKeys(cluster, writer),
       this.#change(writer),
+      new LargeWrites(cluster).run(),
       this.#compact(cluster.etcd('operator')),
       this.#takeBudgets(),
       this.#moveLeadership(),

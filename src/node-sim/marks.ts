@@ -194,6 +194,9 @@ export const COSTLY_READS_MARKS = {
   'read-dropped': 'a member dropped a query before its last step',
   'read-across-compaction': 'a query ran while a compaction passed its revision',
   'leader-changed-under-reads': 'a leader handed over while reads waited',
+  'large-write-answered': 'a write returned a large response',
+  'write-resent': 'a member resent a write that found no space for its response',
+  'leader-changed-under-retry': 'a leader handed over while such a write was resent',
 } as const
 
 export const CPU_OVERLOAD_MARKS = {

@@ -3,6 +3,9 @@ import type { Bugs } from './support/mutant.js'
 
 const QUEUE = 'rpc/work-queue.test.ts'
 const READS = 'node/reads.test.ts'
+const SESSIONS = 'node/full-sessions.test.ts'
+const WRITES = 'node/large-writes.test.ts'
+const NODES = 'node-sim/large-requests.test.ts'
 const STEPS = 'machine/steps.test.ts'
 
 export const BUGS: Bugs = {
@@ -54,8 +57,8 @@ export const BUGS: Bugs = {
   },
   'waiters-served-in-order-of-arrival': {
     file: 'rpc/work-queue.ts',
-    find: 'isOlder && this.#timeLeftMs(job, now) > 2 * this.#runMs',
-    replace: 'isOlder',
+    find: 'this.#timeLeftMs(waiter.job, now) > 2 * this.#runMs',
+    replace: 'true',
     why: 'In a storm of logins, each gets its turn just before its deadline, and none succeeds.',
     caughtBy: { test: { file: QUEUE, title: 'enough time left' } },
   },
@@ -82,10 +85,87 @@ export const BUGS: Bugs = {
   },
   'large-deletion-always-proposed': {
     file: 'server/etcd/space-guard.ts',
-    find: 'RESPONSE_COPIES * store.space.responseBytes(command)',
+    find: 'RESPONSE_COPIES * (responseBytes ?? store.space.responseBytes(command))',
     replace: '0',
     why: 'A deletion with prev_kv exceeds the memory of every member, and again at each start.',
     caughtBy: { test: { file: 'server/etcd/large-responses.test.ts', title: 'rejects a write' } },
+  },
+  'small-responses-starve-a-large-one': {
+    file: 'rpc/work-queue.ts',
+    find: 'forHead + this.#passedBytes + charge > responseBytesMax',
+    replace: 'false',
+    why: 'A large list waits for as long as smaller ones keep arriving.',
+    caughtBy: { test: { file: QUEUE, title: 'gives the oldest waiter its turn' } },
+  },
+  'rewound-read-sees-a-later-compaction': {
+    file: 'machine/kv/run-command.ts',
+    find: '{ ...run, compactRevision }',
+    replace: 'run',
+    why: 'An ordered read fails as compacted, but only on the replicas at which it had to wait.',
+    caughtBy: { test: { file: READS, title: 'compacted while its' } },
+  },
+  'write-rejected-for-its-estimate': {
+    file: 'node/requests/large-writes.ts',
+    find: 'await reads.measure(store.space.measureResponse(write.command), job)',
+    replace: 'store.space.responseBytes(write.command)',
+    why: 'One large value among many small ones makes an idle node reject a small deletion.',
+    caughtBy: { test: { file: WRITES, title: 'measures a response' } },
+  },
+  'write-proposed-before-it-is-reserved': {
+    file: 'server/etcd/commands.ts',
+    find: 'parts.writes?.reserve(',
+    replace: '(undefined as CommandParts["writes"])?.reserve(',
+    why: 'A few transactions that return large ranges exceed the memory of the node.',
+    caughtBy: { test: { file: NODES, title: 'waits before it is proposed' } },
+  },
+  'large-response-fails-its-neighbours': {
+    file: 'node/requests/session-client.ts',
+    find: 'msLeft(submission.deadline) > 2 * pauseMs',
+    replace: 'false',
+    why: "One client's large deletion makes the puts of others indeterminate.",
+    caughtBy: { test: { file: NODES, title: 'fills a session' } },
+  },
+  'waiting-ordered-read-keeps-its-keys': {
+    file: 'node/requests/ordered-reads.ts',
+    find: 'keepsRevision: true',
+    replace: 'keepsRevision: false',
+    why: 'A few dozen small lists fill the queue of an idle PBFT cluster.',
+    caughtBy: { test: { file: READS, title: 'holds only its request' } },
+  },
+  'retry-takes-a-new-seq': {
+    file: 'node/requests/session-client.ts',
+    find: 'hasTime && !isBlockedByLater(session, seq)',
+    replace: 'false',
+    why: 'A forwarded duplicate of the first attempt is executed as well as the retry.',
+    caughtBy: { test: { file: SESSIONS, title: 'although a duplicate' } },
+  },
+  'retry-restarts-in-a-new-session': {
+    file: 'node/requests/session-client.ts',
+    find: 'attempt.retries > 0 && !isOk',
+    replace: 'false',
+    why: 'A command whose duplicate was executed before its session expired is executed again.',
+    caughtBy: { test: { file: SESSIONS, title: 'finds its session expired' } },
+  },
+  'large-response-stays-in-its-session': {
+    file: 'node/requests/session-client.ts',
+    find: 'outcome.bytes.length > KEPT_BYTES_MAX',
+    replace: 'false',
+    why: 'A few large deletions raise NOSPACE, which rejects the writes that would free them.',
+    caughtBy: { test: { file: NODES, title: 'frees the response' } },
+  },
+  'reply-reserved-only-until-it-is-signed': {
+    file: 'server/submit-stream.ts',
+    find: 'shared.hold()',
+    replace: 'null',
+    why: 'A few lists exceed the memory of every PBFT replica.',
+    caughtBy: { test: { file: 'server/large-reply.test.ts', title: 'until the last stream' } },
+  },
+  'unread-stream-keeps-its-reservation': {
+    file: 'rpc/server.ts',
+    find: '() => stream.isContended',
+    replace: '() => false',
+    why: 'A stream that is not read blocks all other large responses for ever.',
+    caughtBy: { test: { file: NODES, title: 'does not read' } },
   },
   'ordered-read-runs-for-nobody': {
     file: 'node/requests/ordered-reads.ts',
