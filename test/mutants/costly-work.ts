@@ -106,8 +106,8 @@ export const BUGS: Bugs = {
   },
   'write-rejected-for-its-estimate': {
     file: 'node/requests/large-writes.ts',
-    find: 'await reads.measure(store.space.measureResponse(write.command), job)',
-    replace: 'store.space.responseBytes(write.command)',
+    find: 'await reads.measure(store.space.measureResponse(command), job)',
+    replace: 'store.space.responseBytes(command)',
     why: 'One large value among many small ones makes an idle node reject a small deletion.',
     caughtBy: { test: { file: WRITES, title: 'measures a response' } },
   },

@@ -10,7 +10,7 @@ import type { KvMachine } from '../../machine/kv/kv-machine.js'
 import { tooManyRequests } from '../../rpc/message-reader.js'
 import { Code, RpcError } from '../../rpc/status.js'
 import type { Reservation } from '../../rpc/types.js'
-import type { Job, Requester, WorkQueue } from '../../rpc/work-queue.js'
+import { type Job, type Requester, shrunkTo, type WorkQueue } from '../../rpc/work-queue.js'
 import { RESPONSE_COPIES } from '../../server/etcd/space-guard.js'
 import type { Reserved, Sender } from '../../server/served-node.js'
 import type { Reads } from './reads.js'
@@ -29,6 +29,8 @@ interface Parts {
 interface Write {
   readonly command: Command
   readonly requestBytes: number
+  /** The estimated size of the response. */
+  readonly bytes: number
   /** Starts the text of a rejection for lack of memory. */
   readonly errorPrefix: string
 }
@@ -48,8 +50,7 @@ export class LargeWrites {
     const bytes = this.#parts.store.space.responseBytes(command)
     if (bytes <= SMALL_RESPONSE_BYTES_MAX) return null
     const job = this.#parts.queue.open(caller)
-    const write = { command, requestBytes, errorPrefix: 'quorate' }
-    return this.#tryReserve(job, command, bytes) ?? this.#wait(job, write)
+    return this.#reserve(job, { command, requestBytes, bytes, errorPrefix: 'quorate' })
   }
 
   /**
@@ -68,16 +69,13 @@ export class LargeWrites {
     const { requester, end } = withTimeout(sender, timeoutMs)
     const job = this.#parts.queue.open(requester)
     const earlier = this.#lastOfSession.get(request.session)
-    const reservation = earlier === undefined ? this.#tryReserve(job, command, bytes) : null
-    if (reservation !== null) return reservation
-    const write = { command, requestBytes: request.command.length, errorPrefix: REFUSED_BY_CHECK }
     if (earlier !== undefined && this.#behindBytes >= BEHIND_BYTES_MAX)
       return Promise.reject(tooManyRequests())
-    this.#behindBytes += write.requestBytes
-    const reserving = (earlier ?? Promise.resolve()).then(() => {
-      this.#behindBytes -= write.requestBytes
-      return this.#wait(job, write)
-    })
+    const requestBytes = request.command.length
+    const write = { command, requestBytes, bytes, errorPrefix: REFUSED_BY_CHECK }
+    const reserving =
+      earlier === undefined ? this.#reserve(job, write) : this.#reserveAfter(earlier, job, write)
+    if (!(reserving instanceof Promise)) return reserving
     const forget = (): void => {
       end()
       if (this.#lastOfSession.get(request.session) === last)
@@ -88,33 +86,47 @@ export class LargeWrites {
     return reserving
   }
 
-  /** Does not yield, so that a write that fits keeps its position among its caller's requests. */
-  #tryReserve(job: Job, command: Command, bytes: number): Reservation | null {
-    const { queue, refusal } = this.#parts
-    if (!queue.tryReserve(job, RESPONSE_COPIES * bytes)) return null
-    if (refusal(command, bytes) === null) return queue.reservationOf(job)
-    queue.abort(job)
-    return null
+  async #reserveAfter(
+    earlier: Promise<unknown>,
+    job: Job,
+    write: Write,
+  ): Promise<Reservation | null> {
+    this.#behindBytes += write.requestBytes
+    await earlier
+    this.#behindBytes -= write.requestBytes
+    this.#parts.queue.requireWanted(job)
+    return this.#reserve(job, write)
   }
 
-  /** Measures the response first, because an estimate is no reason to delay or reject a write. */
-  async #wait(job: Job, write: Write): Promise<Reservation | null> {
+  /** Does not yield if the write fits, so that it keeps its position among its caller's requests. */
+  #reserve(job: Job, write: Write): Reserved {
+    const { queue, refusal } = this.#parts
+    // Check the free memory only when the earlier responses have been sent.
+    const check = (): Reserved =>
+      refusal(write.command, write.bytes) === null
+        ? queue.reservationOf(job)
+        : this.#measure(job, write)
+    const responseBytes = RESPONSE_COPIES * write.bytes
+    if (queue.tryReserve(job, responseBytes)) return check()
+    const need = { slot: false, responseBytes, heldBytes: write.requestBytes, isWrite: true }
+    return queue.wait(job, need).then(check)
+  }
+
+  /**
+   * Measures a response, because an estimate is no reason to reject a write. This visits every key.
+   * The job keeps its bytes meanwhile, which limits how many measurements delay the reads.
+   */
+  async #measure(job: Job, { command, errorPrefix }: Write): Promise<Reservation | null> {
     const { store, queue, reads, refusal } = this.#parts
-    const bytes = await reads.measure(store.space.measureResponse(write.command), job)
-    if (bytes <= SMALL_RESPONSE_BYTES_MAX) return null
-    const responseBytes = RESPONSE_COPIES * bytes
-    if (!queue.tryReserve(job, responseBytes))
-      await queue.wait(job, {
-        slot: false,
-        responseBytes,
-        heldBytes: write.requestBytes,
-        isWrite: true,
-      })
-    // Check the free memory only now, when the earlier responses have been sent.
-    const why = refusal(write.command, bytes)
-    if (why === null) return queue.reservationOf(job)
-    queue.abort(job)
-    throw new RpcError(Code.INVALID_ARGUMENT, `${write.errorPrefix}: ${why}`)
+    try {
+      const bytes = await reads.measure(store.space.measureResponse(command), job)
+      const why = refusal(command, bytes)
+      if (why !== null) throw new RpcError(Code.INVALID_ARGUMENT, `${errorPrefix}: ${why}`)
+      const responseBytes = Math.min(job.reservedBytes, RESPONSE_COPIES * bytes)
+      return shrunkTo(queue.reservationOf(job), responseBytes)
+    } finally {
+      queue.abort(job)
+    }
   }
 }
 

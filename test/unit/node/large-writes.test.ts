@@ -1,5 +1,5 @@
 /** What a member reserves for a write's response, and when it rejects the write. */
-import { expect, it } from 'vitest'
+import { expect, it, vi } from 'vitest'
 import { finish, type Steps } from '../../../src/base/steps.js'
 import { decodeCommand } from '../../../src/machine/kv/commands.js'
 import { KvMachine } from '../../../src/machine/kv/kv-machine.js'
@@ -22,13 +22,14 @@ function rig(freeBytes = Number.POSITIVE_INFINITY) {
   for (let i = 0; i < 2_000; i++) put({ key: `jobs/x${i}` })
   for (let i = 0; i < 20; i++) put({ key: `pods/${i}`, value })
   const queue = new WorkQueue({ width: 1, waitersMax: 9, responseBytesMax: 6e6, heldBytesMax: 99 })
+  const measure = vi.fn(async (steps: Steps<number>) => finish(steps))
   const writes = new LargeWrites({
     store,
     queue,
-    reads: { measure: async (steps: Steps<number>) => finish(steps) },
+    reads: { measure },
     refusal: (_, bytes) => (bytes > freeBytes ? 'too little memory' : null),
   })
-  return { store, queue, writes }
+  return { store, queue, writes, measure }
 }
 
 it('reserves two copies of a large response without yielding, and nothing for a small one', () => {
@@ -49,6 +50,25 @@ it('measures a response before it rejects the write', async () => {
   })
   await writes.reserve(deletion('jobs'), 1, new TestCaller())
   expect(queue.reservedBytes / 1e6).toBeCloseTo(0.28, 1)
+})
+
+it('visits no keys for a write that only waits', async () => {
+  const { queue, writes, measure } = rig()
+  const unread = writes.reserve(deletion('pods'), 1, new TestCaller()) as Reservation
+  const waiting = writes.reserve(deletion('pods'), 1, new TestCaller())
+  unread.release()
+  await waiting
+  expect(measure).not.toHaveBeenCalled()
+  expect(queue.reservedBytes / 1e6).toBeCloseTo(4)
+})
+
+it('measures only as many responses at once as the budget holds', async () => {
+  const { queue, writes, measure } = rig(1e6)
+  const all = [1, 2, 3].map(() => writes.reserve(deletion('pods'), 1, new TestCaller()))
+  expect(measure).toHaveBeenCalledTimes(1)
+  const ends = await Promise.allSettled(all)
+  expect(ends.map(({ status }) => status)).toEqual(Array(3).fill('rejected'))
+  expect(queue.reservedBytes).toBe(0)
 })
 
 it('measures in steps, and stops at the limit of a range and of a response', () => {
@@ -80,9 +100,9 @@ it("lets no large write pass an earlier one of its client's session", async () =
     admitted.push(`${prefix} ${session}`)
     reservation?.release()
   }
-  const ofFirst = [send('pods', 1), send('jobs', 1)]
-  await send('jobs', 2)
+  const ofFirst = [send('pods', 1), send('pods/2', 1)]
+  await send('pods/2', 2)
   unread.release()
   await Promise.all(ofFirst)
-  expect(admitted).toEqual(['jobs 2', 'pods 1', 'jobs 1'])
+  expect(admitted).toEqual(['pods/2 2', 'pods 1', 'pods/2 1'])
 })
