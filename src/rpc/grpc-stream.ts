@@ -18,6 +18,15 @@ const JOINED_BYTES_MAX = 256 * 1024
  */
 const SCARCE_HIGH_WATER_BYTES = 16 * 1024
 const NONE: readonly OutgoingMessage[] = []
+/** How often a stream checks whether other callers wait for the reservation of an unsent message. */
+const CONTENDED_CHECK_MS = 1_000
+/** The stream fails at this many checks that find waiters, and no space in the streams' budget. */
+const CONTENDED_CHECKS_MAX = 4
+
+interface ReservedMessage {
+  readonly reservation: Reservation
+  readonly timer: NodeJS.Timeout
+}
 
 /** The server's or client's call that carries a stream's encoded messages. */
 export interface RawStream {
@@ -57,7 +66,7 @@ export class GrpcStream<In, Out> implements ServerStream<In, Out>, ClientStream<
   #queue: OutgoingMessage[] = []
   #queuedBytes = 0
   /** The unsent messages that have a reservation, and their part of `#queuedBytes`. */
-  #reserved: Map<OutgoingMessage, Reservation> | null = null
+  #reserved: Map<OutgoingMessage, ReservedMessage> | null = null
   #reservedBytes = 0
   #flushing = false
   #full = false
@@ -87,12 +96,6 @@ export class GrpcStream<In, Out> implements ServerStream<In, Out>, ClientStream<
     return this.#queuedBytes
   }
 
-  /** Whether other callers wait for memory that an unsent message has reserved. */
-  get isContended(): boolean {
-    const [first] = this.#reserved?.values() ?? []
-    return first?.isContended() === true
-  }
-
   write(message: Out): boolean {
     if (this.#ending || this.#closed) return true
     const outgoing = sealed(this.#options.outgoing.encode(message), this.#sealing)
@@ -103,8 +106,7 @@ export class GrpcStream<In, Out> implements ServerStream<In, Out>, ClientStream<
       return true
     }
     if (this.#options.budget?.reserveResponse(size, unreservedBytes) === false) {
-      const text = 'too many responses are waiting to be read'
-      this.fail(new RpcError(Code.RESOURCE_EXHAUSTED, text))
+      this.fail(tooManyUnread())
       return true
     }
     return this.#enqueue(outgoing)
@@ -116,10 +118,30 @@ export class GrpcStream<In, Out> implements ServerStream<In, Out>, ClientStream<
       return true
     }
     const outgoing = sealed(this.#options.outgoing.encode(message), this.#sealing)
+    let checks = 0
+    // A slow reader must not block the large responses of others, so its message then counts
+    // against the streams' budget. Over PBFT, it may not even have asked for the message.
+    const check = (): void => {
+      if (!reservation.isContended()) return
+      if (this.#options.budget?.reserve(sizeOf(outgoing)) !== false) this.#unreserve(outgoing)
+      else if (++checks >= CONTENDED_CHECKS_MAX) this.fail(tooManyUnread())
+    }
+    const timer = setInterval(check, CONTENDED_CHECK_MS).unref()
     this.#reserved ??= new Map()
-    this.#reserved.set(outgoing, reservation)
+    this.#reserved.set(outgoing, { reservation, timer })
     this.#reservedBytes += sizeOf(outgoing)
     return this.#enqueue(outgoing)
+  }
+
+  /** Releases a message's reservation. Returns false if it has none. */
+  #unreserve(message: OutgoingMessage): boolean {
+    const reserved = this.#reserved?.get(message)
+    if (reserved === undefined) return false
+    this.#reserved?.delete(message)
+    this.#reservedBytes -= sizeOf(message)
+    clearInterval(reserved.timer)
+    reserved.reservation.release()
+    return true
   }
 
   #enqueue(outgoing: OutgoingMessage): boolean {
@@ -211,14 +233,8 @@ export class GrpcStream<In, Out> implements ServerStream<In, Out>, ClientStream<
   #left(messages: readonly OutgoingMessage[]): void {
     for (const message of messages) {
       const size = sizeOf(message)
-      const reservation = this.#reserved?.get(message)
       this.#queuedBytes -= size
-      if (reservation === undefined) this.#options.budget?.release(size)
-      else {
-        this.#reserved?.delete(message)
-        this.#reservedBytes -= size
-        reservation.release()
-      }
+      if (!this.#unreserve(message)) this.#options.budget?.release(size)
     }
   }
 
@@ -306,4 +322,8 @@ function sealed(bytes: Uint8Array, sealing: Sealing | null): OutgoingMessage {
   if (sealing === null) return { bytes, seal: EMPTY }
   if ('sealOf' in sealing) return { bytes, seal: sealing.sealOf(bytes) }
   return { bytes: sealing.seal(bytes), seal: EMPTY }
+}
+
+function tooManyUnread(): RpcError {
+  return new RpcError(Code.RESOURCE_EXHAUSTED, 'too many responses are waiting to be read')
 }

@@ -192,7 +192,6 @@ class TransportServer implements Server {
         call.abort(error)
       },
     })
-    call.contendedIf(() => stream.isContended)
     call.onProblem((error) => stream.fail(error))
     call.onOver((error) => {
       if (stream.over(error)) this.#tally?.ended(path, error.code, startedAt)

@@ -16,7 +16,6 @@ export class StreamCall extends Call implements RawStream {
   #onProblem: (error: RpcError) => void = () => {}
   #onOver: (error: RpcError) => void = () => {}
   #onWritten: (() => void) | null = null
-  #isContended: () => boolean = () => false
   #isPaused = false
   #isHanding = false
   /** True while received messages wait for the scheduler to run this client. */
@@ -73,11 +72,6 @@ export class StreamCall extends Call implements RawStream {
     this.#onOver = callback
   }
 
-  /** Sets the function that reports whether other callers wait for this stream's memory. */
-  contendedIf(isContended: () => boolean): void {
-    this.#isContended = isContended
-  }
-
   write(messages: readonly OutgoingMessage[], written: () => void): void {
     if (this.isOver || this.stream.isClosed) {
       process.nextTick(written)
@@ -110,10 +104,6 @@ export class StreamCall extends Call implements RawStream {
   abort(error: RpcError): void {
     this.finish()
     if (this.settle()) this.sendStatus(error)
-  }
-
-  protected override get isContended(): boolean {
-    return this.#isContended()
   }
 
   protected override interrupt(error: RpcError): void {

@@ -183,8 +183,8 @@ export interface ServerStream<In, Out> extends MessageStream<In, Out> {
   /** Reports a rejected request while the stream continues. Set by the audit log. */
   readonly refused?: (error: RpcError) => void
   /**
-   * Like `write`, for a message whose memory is reserved. It counts against no other budget, and
-   * the stream releases the reservation when the message is sent or dropped. Only over gRPC.
+   * Like `write`, for a message whose memory is reserved. The stream releases the reservation when
+   * the message is sent or dropped, or if others wait for it for too long. Only over gRPC.
    */
   readonly writeReserved?: ((message: Out, reservation: Reservation) => boolean) | undefined
 }

@@ -161,9 +161,9 @@ export const BUGS: Bugs = {
     caughtBy: { test: { file: 'server/large-reply.test.ts', title: 'until the last stream' } },
   },
   'unread-stream-keeps-its-reservation': {
-    file: 'rpc/server.ts',
-    find: '() => stream.isContended',
-    replace: '() => false',
+    file: 'rpc/grpc-stream.ts',
+    find: '!reservation.isContended()',
+    replace: 'true',
     why: 'A stream that is not read blocks all other large responses for ever.',
     caughtBy: { test: { file: NODES, title: 'does not read' } },
   },

@@ -108,7 +108,7 @@ function bytesOf(chunks: Iterable<Uint8Array>): number {
   return bytes
 }
 
-test('a stream that does not read loses its response when others wait for the memory', SLOW, () =>
+test('a stream that does not read loses its reservation when others wait for it', SLOW, () =>
   played({ members: 1 }, async (scene) => {
     const etcd = await fill(scene)
     for (let i = 0; i < 6; i++) await etcd.put(`old/${i}`, 'x'.repeat(500_000))
