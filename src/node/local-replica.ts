@@ -4,6 +4,7 @@ import type { CoreStatus } from '../consensus/contract.js'
 import { type Features, NO_FEATURES } from '../consensus/features.js'
 import { featuresAt, type Genesis } from '../consensus/genesis.js'
 import type { NodeId } from '../consensus/ids.js'
+import { type DefinedParts, definedPartsOf } from '../machine/defined.js'
 import { isolateMachine } from '../machine/isolated.js'
 import { KvMachine } from '../machine/kv/kv-machine.js'
 import { MACHINE_LIMITS } from '../machine/limits.js'
@@ -21,6 +22,8 @@ export class LocalReplica {
   readonly machine: SessionMachine
   /** The key-value store. Null for a custom state machine. */
   readonly kv: KvMachine | null
+  /** Null unless the state machine comes from `defineMachine`. */
+  readonly defined: DefinedParts | null
   /** The running replica. Null while the node starts or stops. */
   running: RunningReplica | null = null
   hasRun = false
@@ -38,6 +41,7 @@ export class LocalReplica {
       featuresAt(genesis),
     )
     this.kv = machine instanceof KvMachine ? machine : null
+    this.defined = definedPartsOf(machine)
     if (genesis?.root !== undefined) this.kv?.installRoot(genesis.root)
     if (genesis?.authEnabled === true) this.kv?.enableWithoutRoot()
   }

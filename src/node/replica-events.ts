@@ -36,8 +36,10 @@ export function replicaEvents(node: Node): ReplicaEvents {
       status.incidents.applied(entry.index, ms)
       data.archiver?.journal?.applied(entry)
       data.checks?.applied(entry.index, answers)
+      data.replay?.applied(entry)
       requests.signed?.applied(entry, answers)
     },
+    holdSnapshot: (release) => data.replay?.holdSnapshot(release) === true,
     snapshotSaved: (ms) => metrics.times.snapshotSaved(ms / 1_000),
     restoring: () => host.memory.look(),
   }

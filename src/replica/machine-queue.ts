@@ -67,6 +67,7 @@ export class MachineQueue implements MachinePort {
   #isReading = false
   #stopped = false
   #hasFailed = false
+  #restores = 0
   #briefPauseEndsAt = Number.NEGATIVE_INFINITY
   readonly #queries: LongQuery[] = []
 
@@ -132,7 +133,13 @@ export class MachineQueue implements MachinePort {
   }
 
   takeSnapshot(snapshot: SnapshotMeta, done: (written: SnapshotMeta | null) => void): void {
-    const written: typeof done = (meta) => done(this.#hasFailed ? null : meta)
+    const restores = this.#restores
+    const written: typeof done = (meta) => {
+      if (this.#hasFailed || meta === null) return done(null)
+      // Drop a held snapshot after a restore, whose file may have replaced it.
+      const release = (): void => done(restores === this.#restores ? meta : null)
+      if (this.#events.holdSnapshot?.(release) !== true) done(meta)
+    }
     // The state is captured here, in order. It is read, written and synced while later entries
     // are applied.
     this.inOrder(() => {
@@ -152,6 +159,7 @@ export class MachineQueue implements MachinePort {
 
   restore(snapshot: SnapshotMeta, done: () => void): void {
     let read: [Iterable<Uint8Array>, (StoredPages | undefined)?] = [[]]
+    this.#restores++
     this.inOrder(() => {
       this.#isReading = true
       const goOn = (...found: typeof read): void => {

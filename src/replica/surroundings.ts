@@ -50,6 +50,8 @@ export interface ReplicaEvents {
   applied?(entry: Entry, answers: readonly Uint8Array[], ms: number): void
   /** Called when a snapshot of this node's own state is on disk. `ms` is how long writing took. */
   snapshotSaved?(ms: number): void
+  /** Returns true to keep the log from referring to a written snapshot until `release` is called. */
+  holdSnapshot?(release: () => void): boolean
   /** Called after each chunk of a snapshot has been restored. */
   restoring?(): void
 }

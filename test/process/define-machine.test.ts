@@ -1,10 +1,11 @@
 /** One definition on real clusters of both protocols, with a caller in another process. */
 import { execFile } from 'node:child_process'
-import { readFileSync } from 'node:fs'
+import { cpSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { expect, it } from 'vitest'
 import { SILENT } from '../../src/base/log.js'
+import { defineMachine, stateMap } from '../../src/define/index.js'
 import { createNode, type EmbeddedNode, type NodeOptions } from '../../src/index.js'
 import { freePorts } from '../support/ports.js'
 import { embedded, PATIENT, POLL } from './support/embedded-nodes.js'
@@ -82,6 +83,8 @@ it.each(['raft', 'pbft'] as const)(
     await nodes[0].backup(restoreFrom, PATIENT)
     await Promise.all(nodes.map((node) => node.close()))
     const next = await clusterOf(protocol)
+    // The replay record of another history is ignored.
+    cpSync(join(root, 'n1/node.replay'), join(next.root, 'n1/node.replay'))
     await next.startAll(2, { restoreFrom })
     expect(JSON.parse((await run(CALLER, next.access)).stdout)).toEqual([
       46,
@@ -108,6 +111,51 @@ it('a node reports a restored state that differs from the saved one, and keeps r
   const node = await next.start('n1', { machine, restoreFrom, log: SILENT })
   expect(await shopOf(1).connect(node, PATIENT).left('tea')).toBe(0)
   expect(node.status().warnings).toEqual([expect.stringContaining('snapshot() or restore()')])
+})
+
+it('a restart that rewrites history stops the node, unless the new state is accepted', async () => {
+  const dataDir = join((await embedded(1)).root, 'n1')
+  const orders = defineMachine({
+    name: 'orders',
+    state: { ids: stateMap<true>() },
+    commands: { order: ({ ids }) => ids.set(id, true) },
+    queries: { ids: ({ ids }) => ids.keys() },
+  })
+  const warnings: string[] = []
+  const log = { ...SILENT, warn: (_: object, text: string) => void warnings.push(text) }
+  const run = async (call: 'order' | 'ids', acceptReplayedState = false) => {
+    const node = await createNode({ dataDir, machine: orders.create(), log, acceptReplayedState })
+    const failure = new Promise((resolve) => node.on('failed', resolve))
+    const result = await orders
+      .connect(node, PATIENT)
+      [call]()
+      .catch(() => failure)
+    await node.close()
+    return result
+  }
+  let id = 'first'
+  await run('order')
+  id = 'second'
+  const refusal = { kind: 'DataRefused', message: expect.stringContaining('acceptReplayedState') }
+  expect(await run('ids')).toMatchObject(refusal)
+  expect(await run('ids')).toMatchObject(refusal)
+  id = 'first'
+  expect(await run('ids')).toEqual(['first'])
+  id = 'second'
+  expect(await run('ids', true)).toEqual(['second'])
+  expect(await run('ids')).toEqual(['second'])
+  expect(warnings.filter((text) => text.includes('acceptReplayedState'))).toHaveLength(1)
+})
+
+it('finishUpgrade waits for the replay check', async () => {
+  const dataDir = join((await embedded(1)).root, 'n1')
+  const options = { dataDir, holdMachineVersion: true }
+  const first = await createNode({ ...options, machine: shopOf(1).create() })
+  for (let left = 0; left < 300; left++) await shopOf(1).connect(first, PATIENT).stock('tea', left)
+  await first.close()
+  const node = await createNode({ ...options, machine: shopOf(2).create() })
+  await node.finishUpgrade(PATIENT).finally(() => node.close())
+  expect(node.status().machineVersion).toBe(2)
 })
 
 it('createNode names the mistake of passing a definition', async () => {

@@ -13,6 +13,7 @@ import { DiskGuard } from './disk-guard.js'
 import { recordMachine } from './machine-record.js'
 import { MissingFiles } from './missing-files.js'
 import { WrittenBranches } from './own-branches.js'
+import { ReplayCheck } from './replay-check.js'
 import { StateChecks } from './state-checks.js'
 import { StoreMaintenance } from './store-maintenance.js'
 
@@ -29,6 +30,8 @@ export class DataMaintenance {
   wal: Pick<Wal, 'counters'> | null = null
   /** Compares the members' state hashes. Null if the protocol does that itself, as PBFT does. */
   readonly checks: StateChecks | null
+  /** Null unless the state machine comes from `defineMachine`. */
+  readonly replay: ReplayCheck | null
   /** Null if no archive is configured, or while the replica is starting. */
   archiver: Archiver | null = null
   readonly archiveRecord: ArchiveRecord
@@ -37,7 +40,7 @@ export class DataMaintenance {
 
   constructor(node: Node) {
     const { config, protocol } = node
-    const { kv } = node.replica
+    const { kv, defined } = node.replica
     this.#node = node
     this.isStrict = enforcesLimits(config) && kv !== null
     this.disk = new DiskGuard(node)
@@ -48,6 +51,7 @@ export class DataMaintenance {
     this.confirmedBackups = confirmedBackupsOf(node, this.backups)
     this.store = kv === null ? null : new StoreMaintenance(node, kv, this)
     this.checks = protocol.certifiesState ? null : new StateChecks(node)
+    this.replay = defined === null ? null : new ReplayCheck(node, defined)
   }
 
   tick(now: number): void {
@@ -58,6 +62,7 @@ export class DataMaintenance {
     this.missing.tick(now)
     this.store?.tick(now)
     this.checks?.tick(now)
+    this.replay?.tick(now)
     this.archiveRecord.tick(now)
     this.archiver?.tick(now)
     this.reportCheckpoints()

@@ -102,6 +102,7 @@ export function commandsOf(
       const end = performance.now() + timeoutMs
       const order = async (ask: (leftMs: number) => Promise<CommandOutcome>) =>
         settled(await retryWithLeader(node, end - performance.now(), ask))
+      await node.data.replay?.settled(timeoutMs)
       const { machines } = node.members
       const { version } = machines.own()
       const isRaised = node.config.holdsMachineVersion === true && version > machines.version

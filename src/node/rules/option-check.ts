@@ -29,6 +29,7 @@ export interface ServeOption {
 const CHECKED: readonly Omit<ServeOption, 'flag'>[] = [
   ...SERVE_OPTIONS,
   { option: 'holdMachineVersion', accepts: { type: 'boolean' } },
+  { option: 'acceptReplayedState', accepts: { type: 'boolean' } },
   { option: 'pbft.signRawCommands', accepts: { type: 'boolean' } },
 ]
 

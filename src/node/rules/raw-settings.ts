@@ -33,6 +33,7 @@ interface Optional
     | 'dashboard'
     | 'leaderPriority'
     | 'holdsMachineVersion'
+    | 'acceptsReplayedState'
   > {
   readonly protocol: ProtocolName
   readonly pbft: AllOptional<PbftFiles>

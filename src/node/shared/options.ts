@@ -5,7 +5,7 @@ import { createHash } from 'node:crypto'
 const UNCOMPARED = [
   ...['dataDir', 'log', 'signal', 'machine', 'forward', 'joinToken', 'clusterState', 'firstStart'],
   ...['bootstrap', 'forceNewCluster', 'restoreFrom', 'restoreBumpRevision'],
-  ...['restoreAt', 'restoreRevision', 'restoreBranch'],
+  ...['restoreAt', 'restoreRevision', 'restoreBranch', 'acceptReplayedState'],
 ]
 
 export function digestsOf(options: object): Record<string, string> {

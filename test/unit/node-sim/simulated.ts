@@ -11,12 +11,13 @@ import { World } from '../../../src/sim/world.js'
 export async function simulated(
   given: Pick<Plan, 'protocol' | 'members'> & Partial<Plan>,
   script: (cluster: Cluster) => Promise<void>,
+  seed = 1,
 ): Promise<void> {
   const { protocol, members: nodes } = given
-  const drawn = drawPlan(seededRandom(1), { protocol, nodes, faults: [] })
+  const drawn = drawPlan(seededRandom(seed), { protocol, nodes, faults: [] })
   const plan = { ...drawn, tokens: null, ...given }
-  const runtime = new Runtime(new World(1))
-  const restore = replaceGlobals(runtime, seededRandom(1))
+  const runtime = new Runtime(new World(seed))
+  const restore = replaceGlobals(runtime, seededRandom(seed))
   await runtime.run(() => script(new Cluster(runtime, plan))).finally(restore)
   if (runtime.failure !== null) throw runtime.failure.error
 }

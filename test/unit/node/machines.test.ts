@@ -20,6 +20,7 @@ const DEPLOYED = {
   notReady: null as string | null,
   refusal: undefined as string | undefined,
   outcome: { type: 'Result' } as object,
+  replay: null as { pending: string | null; settled(): Promise<void> } | null,
 }
 type Scenario = Partial<typeof DEPLOYED>
 
@@ -47,6 +48,7 @@ function member(scenario: Scenario = {}) {
     status: { notReady: () => is.notReady, problems: { note: problems.set.bind(problems) } },
     protocol: { submitting: { refusal: is.refusal } },
     requests: { client: { order }, canMaintain: is.refusal === undefined },
+    data: { replay: is.replay },
     life: {},
   } as never)
   for (const [id, version] of Object.entries(is.heard))
@@ -56,6 +58,15 @@ function member(scenario: Scenario = {}) {
 }
 
 describe('the version', () => {
+  it('rises for a first command only once the replay is verified', async () => {
+    const replay = { pending: 'catching up' as string | null, settled: async () => {} }
+    const { machines, raised } = member({ replay, sessionCount: 0 })
+    expect(machines.cannotRaise(2)).toContain('n1 is catching up')
+    expect([await machines.raise(), raised]).toEqual([{ type: 'NotLeader', leader: null }, []])
+    replay.settled = async () => void Object.assign(replay, { pending: null })
+    expect([await machines.raise(), raised]).toEqual([null, [2]])
+  })
+
   it.each<[string, Scenario]>([
     ['once all members have it', {}],
     [

@@ -1,0 +1,17 @@
+/** What a node and the simulator need of a machine from `defineMachine`, besides `StateMachine`. */
+import type { StateMachine } from './state-machine.js'
+
+/** Registered, as the package may be loaded twice. */
+export const DEFINED: unique symbol = Symbol.for('quorate.machine.defined')
+
+export interface DefinedParts {
+  /** Returns the hash of the maps, in constant time. */
+  hash(): string
+}
+
+/** Returns null for a handwritten machine, and for the key-value store. */
+export function definedPartsOf(
+  machine: StateMachine & { readonly [DEFINED]?: DefinedParts },
+): DefinedParts | null {
+  return machine[DEFINED] ?? null
+}
