@@ -39,3 +39,15 @@ it.each([
     expect(core.state).toMatchObject({ view, active: true })
   }
 })
+
+it.each([
+  ['keeps its view if it advances the time', ['n1', 'n2', 'n3', 'n4'], 0],
+  ['is replaced if it does not', ['n2', 'n3', 'n4'], 1],
+])('while the state machine has a backlog of expiries, an idle primary %s', (_, correct, view) => {
+  const cluster = new PbftCluster(4)
+  cluster.meet()
+  const replicas = correct.map((id) => cluster.replica(id))
+  for (const one of replicas) one.nextDeadline = cluster.replica('n2').now + 100
+  cluster.pass(300)
+  for (const { core } of replicas) expect(core.state).toMatchObject({ view, active: true })
+})
