@@ -54,9 +54,13 @@ function corrupt(node: Node): Problem[] {
       : node.protocol.certifiesState
         ? `find out why ${names.join(' and ')} computed a different state; a replica fetches the agreed state automatically`
         : `compare the state hashes in \`quorate status\`, and replace ${names.join(' and ')} if they differ`
+  // Halfway through a faulty deploy, the minority may be the only member with the right data.
+  const next = node.replica.machine.isCustom
+    ? `first suspect the state machine's code: roll back a deploy that has changed a command, and look for nondeterminism. The majority may be wrong, so save a backup from each member. Then ${mend}`
+    : mend
   const cause = divergence === null ? undefined : divergenceText({ ...divergence, members: names })
   if (ids.length === 0)
-    return [problem('corrupt', { what: 'the members hold different data', cause, next: mend })]
+    return [problem('corrupt', { what: 'the members hold different data', cause, next })]
   const what = 'the CORRUPT alarm is active, so every write is rejected'
   return [problem('corrupt', { what, cause, next: `${mend}. Then run \`quorate alarm disarm\`` })]
 }
