@@ -20,6 +20,7 @@ export const PROBLEM_KINDS = {
   'faulty-replica': { severity: 'critical', title: 'Faulty replica' },
   'file-damaged': { severity: 'critical', title: 'Damaged file' },
   'second-cluster': { severity: 'critical', title: 'Second cluster' },
+  'machine-failing': { severity: 'critical', title: 'State machine failing' },
   'not-joined': { severity: 'warning', title: 'Not joined' },
   'peer-unreachable': { severity: 'warning', title: 'Peer unreachable' },
   'member-behind': { severity: 'warning', title: 'Member behind' },

@@ -74,6 +74,14 @@ groups:
           summary: '{{ $labels.instance }} has met a second cluster with the names of its own'
           description: >-
             Both may accept writes. Stop the one that you do not want. See docs/something-is-wrong.md#second-cluster
+      - alert: QuorateMachineFailing
+        expr: quorate_problem{kind="machine-failing"} == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: 'The state machine of {{ $labels.instance }} fails to expire data'
+          description: >-
+            Find the error in the node's log. See docs/something-is-wrong.md#machine-failing
       - alert: QuorateNotJoined
         expr: quorate_problem{kind="not-joined"} == 1
         for: 5m

@@ -20,7 +20,7 @@ export function dataProblems(node: Node): Problem[] {
   // Skip the store's problems during log replay, which passes through old alarms and sizes.
   const ofStore =
     node.status.catchingUp() === null
-      ? [...corrupt(node), ...fullStore(node), ...unfinishedUpgrade(node)]
+      ? [...corrupt(node), ...fullStore(node), ...unfinishedUpgrade(node), ...failingMachine(node)]
       : []
   return [
     ...ofStore,
@@ -75,6 +75,18 @@ function mismatchedSnapshot({ replica, members, name }: Node): Problem[] {
       what: `the state that ${member} restored differs from the state that was saved`,
       cause: `snapshot() or restore() of the state machine loses or changes data, or hash() has changed without a new version (snapshot at index ${index})`,
       next: 'keep the other members running, save a backup from one without this problem, and fix the state machine',
+    }),
+  ]
+}
+
+function failingMachine({ replica }: Node): Problem[] {
+  const failure = replica.defined?.failure() ?? null
+  if (failure === null) return []
+  return [
+    problem('machine-failing', {
+      what: `${failure.name} of the state machine throws, so data does not expire on time`,
+      cause: failure.why,
+      next: 'find the stack in the log. Repair the data with a command, or fix the code in a new version',
     }),
   ]
 }

@@ -2,6 +2,7 @@
  * Runs a user's state machine, replicated by Raft, with all kinds of faults. Machine, consensus,
  * log and client are the production code. Only clock, network and disks are simulated.
  */
+import { definedPartsOf } from '../../machine/defined.js'
 import { identityOf } from '../../machine/identity.js'
 import type { StateMachine } from '../../machine/state-machine.js'
 import type { Application } from '../application.js'
@@ -89,7 +90,10 @@ function applicationOf<T extends StateMachine>(options: SimulateOptions<T>): App
     // Commands run with the machine's own version, as they do in a new cluster.
     const { version } = identityOf(one)
     const watched: StateMachine = {
-      advance: (context) => one.advance?.({ ...context, version }),
+      advance: (context) => {
+        one.advance?.({ ...context, version })
+        seen.found ??= failureOf(one)
+      },
       // Check after each command: a later command of the same entry could hide a violation.
       apply: (command, context) => {
         const result = one.apply(command, { ...context, version })
@@ -100,7 +104,11 @@ function applicationOf<T extends StateMachine>(options: SimulateOptions<T>): App
       snapshot: () => one.snapshot(),
       restore: (chunks) => one.restore(chunks),
       hash: () => one.hash(),
-      nextDeadline: () => one.nextDeadline?.() ?? null,
+      nextDeadline: () => {
+        const deadline = one.nextDeadline?.() ?? null
+        seen.found ??= failureOf(one)
+        return deadline
+      },
     }
     made.set(watched, seen)
     return watched
@@ -115,6 +123,12 @@ function applicationOf<T extends StateMachine>(options: SimulateOptions<T>): App
       if (found !== null) throw new Violation(found.name, `${node}: ${found.why}`)
     },
   }
+}
+
+/** A defined machine catches these errors, and no caller would see them. */
+function failureOf(one: StateMachine): { readonly name: string; readonly why: string } | null {
+  const failure = definedPartsOf(one)?.failure() ?? null
+  return failure && { name: 'machine-failing', why: `${failure.name} has thrown: ${failure.why}` }
 }
 
 function adjusted(

@@ -1,5 +1,8 @@
 /** The problems that a node reports about a defined machine. */
-import { expect, it } from 'vitest'
+import { describe, expect, it } from 'vitest'
+import { MACHINE_LOG, SILENT } from '../../../src/base/log.js'
+import { defineMachine, stateMap } from '../../../src/define/index.js'
+import { simulate } from '../../../src/sim/simulate/simulate.js'
 import { withShop } from './shop-scene.js'
 
 it.each(['raft', 'pbft'] as const)(
@@ -15,3 +18,43 @@ it.each(['raft', 'pbft'] as const)(
       expect(node!.status.problems.list()).toMatchObject([{ kind: 'corrupt', next }])
     }),
 )
+
+describe.each(['advance', 'nextDeadline'] as const)('while %s throws', (name) => {
+  const fragile = defineMachine({
+    name: 'shop',
+    state: { flags: stateMap<boolean>() },
+    commands: { flag: ({ flags }, isBroken: boolean) => flags.set('broken', isBroken) },
+    [name]({ flags }: { flags: ReadonlyMap<string, boolean> }) {
+      if (flags.get('broken')) throw new Error('no such account')
+    },
+  })
+  const create = () => Object.assign(fragile.create(), { [MACHINE_LOG]: SILENT })
+
+  it('the node reports a problem', () =>
+    withShop({ protocol: 'raft', members: 1 }, async (scene, only) => {
+      await scene.stop(only)
+      scene.code.set(only, create)
+      await scene.start(only)
+      const { flag } = fragile.connect(scene.cluster.quorate('client'))
+      const problemsAfter = async (isBroken: boolean) => {
+        for (const _ of [1, 2]) await flag(isBroken)
+        await scene.cluster.sleep(500)
+        return only.node?.status.problems.list()
+      }
+      const what = expect.stringContaining(name)
+      expect(await problemsAfter(true)).toMatchObject([
+        { kind: 'machine-failing', what, cause: 'no such account' },
+      ])
+      expect(await problemsAfter(false)).toEqual([])
+    }))
+
+  it('a simulation fails', () => {
+    const { failures } = simulate({
+      machine: create,
+      workload: (draw) => fragile.operation('flag', draw.chance(0.5)),
+      ...{ seeds: 1, duration: 2_000, faults: [] },
+    })
+    const message = expect.stringContaining(`${name} has thrown: no such account`)
+    expect(failures).toMatchObject([{ invariant: 'machine-failing', message }])
+  })
+})
