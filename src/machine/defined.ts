@@ -7,6 +7,8 @@ export const DEFINED: unique symbol = Symbol.for('quorate.machine.defined')
 export interface DefinedParts {
   /** Returns the hash of the maps, in constant time. */
   hash(): string
+  /** Estimates how much of the JavaScript heap the maps take. */
+  heapBytes(): number
   /** Returns which of `advance` and `nextDeadline` threw at its last call, and why. Null if none. */
   failure(): { readonly name: string; readonly why: string } | null
 }

@@ -158,6 +158,29 @@ it('finishUpgrade waits for the replay check', async () => {
   expect(node.status().machineVersion).toBe(2)
 })
 
+const GROWER = `
+  const { createNode } = require('quorate')
+  const { defineMachine, stateMap } = require('quorate/machine')
+  const add = ({ lines }) => {
+    for (let i = 0; i < 1000; i++) lines.set(String(lines.size), 'x'.repeat(1000))
+  }
+  const audit = defineMachine({ name: 'audit', state: { lines: stateMap() }, commands: { add } })
+  createNode({ dataDir: process.argv[1], machine: audit.create() }).then(async (node) => {
+    const warning = () => node.status().warnings.find((text) => text.includes('heap'))
+    while (warning() === undefined) await audit.connect(node, { timeoutMs: 30000 }).add()
+    const bytes = Number(/^quorate_machine_state_bytes (.+)/m.exec(await node.metrics())[1])
+    console.log(JSON.stringify({ warning: warning(), bytes }))
+    await node.close()
+  })`
+
+it('a node warns of a growing state well before its heap is full', async () => {
+  const args = ['--max-old-space-size=100', '-e', GROWER, join((await embedded(1)).root, 'n1')]
+  const { stdout } = await promisify(execFile)(process.execPath, args, { cwd: ROOT })
+  const { warning, bytes } = JSON.parse(stdout)
+  expect(warning).toContain('over a third of the heap')
+  expect(bytes / 2 ** 20).toSatisfy((mebibytes: number) => mebibytes > 33 && mebibytes < 36)
+})
+
 it('createNode names the mistake of passing a definition', async () => {
   const dataDir = join((await embedded(1)).root, 'n1')
   await expect(createNode({ dataDir, machine: shopOf(1) })).rejects.toThrow(

@@ -246,7 +246,8 @@ export function timeLeft({ catchUpMs }: Pick<EndpointStatus['status'], 'catchUpM
   return seconds < 120 ? `, ${seconds} s left` : `, ${Math.ceil(seconds / 60)} min left`
 }
 
-function storeText({ storeBytes, quotaBytes }: EndpointStatus['status']): string {
+function storeText({ storeBytes, quotaBytes, machine }: EndpointStatus['status']): string {
+  if (machine?.stateBytes !== undefined) return bytesText(machine.stateBytes)
   return quotaBytes === undefined ? '-' : `${bytesText(storeBytes)} of ${bytesText(quotaBytes)}`
 }
 

@@ -46,6 +46,18 @@ function heapMax(): number {
   return getHeapStatistics().heap_size_limit
 }
 
+/**
+ * Returns how much of V8's heap long-lived data can take. The heap's limit includes the young
+ * generation, which can be larger than a small `--max-old-space-size`.
+ */
+export function oldSpaceMax(
+  flags: string = `${process.env['NODE_OPTIONS']} ${process.execArgv.join(' ')}`,
+  heapBytes = heapMax(),
+): number {
+  const mebibytes = [...flags.matchAll(/--max[-_]old[-_]space[-_]size=(\d+)/g)].at(-1)?.[1]
+  return Math.min(heapBytes, Number(mebibytes) * MIB || heapBytes)
+}
+
 /** Memory that a node needs under load besides its log and data. */
 const PROCESS_BYTES = 100 * MIB
 const LOG_BYTES_MAX = 64 * MIB

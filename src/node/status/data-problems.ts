@@ -8,11 +8,14 @@ import { ballotOf, lacksSpace } from '../../machine/tally.js'
 import { type Finding, problem } from '../../replica/problems.js'
 import { divergenceText } from '../data/divergence.js'
 import type { StoreMaintenance } from '../data/store-maintenance.js'
+import { oldSpaceMax } from '../host/memory.js'
 import { etcdMembers } from '../members/etcd-ids.js'
 import type { Node } from '../node.js'
 
 /** The fraction of the quota above which the store is reported as almost full. */
 const ALMOST_FULL = 0.8
+/** The fraction of the heap for a defined machine, which is held twice while a snapshot is restored. */
+const HEAP_SHARE = 1 / 3
 const MAKE_SPACE =
   'delete keys and run `quorate compaction REVISION`, or raise --quota-backend-bytes on all members'
 
@@ -91,9 +94,24 @@ function failingMachine({ replica }: Node): Problem[] {
   ]
 }
 
+function fullHeap({ replica, members, name }: Node): Problem[] {
+  if (replica.defined === null) return []
+  const [bytes, bytesMax] = [replica.defined.heapBytes(), oldSpaceMax()]
+  if (bytes <= HEAP_SHARE * bytesMax) return []
+  const member = members.nameOf(name)
+  return [
+    problem('store-almost-full', {
+      member,
+      what: `the state machine takes over a third of the heap of ${member}, which exits when that is full`,
+      cause: `its maps take about ${bytesText(bytes)} of ${bytesText(bytesMax)}`,
+      next: "delete entries, or raise Node's --max-old-space-size on all members",
+    }),
+  ]
+}
+
 function fullStore(node: Node): Problem[] {
   const { store } = node.data
-  if (store === null) return []
+  if (store === null) return fullHeap(node)
   const ids = alarmed(node, AlarmType.NOSPACE)
   const what = 'the NOSPACE alarm is active, so writes that need space are rejected'
   if (ids.length > 0)

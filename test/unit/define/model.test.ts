@@ -2,6 +2,7 @@ import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { SILENT } from '../../../src/base/log.js'
 import { defineMachine, type KeyRange, stateMap } from '../../../src/define/index.js'
+import { definedPartsOf } from '../../../src/machine/defined.js'
 import { hosted } from './hosted.js'
 
 type Write = { map: 'a' | 'b'; key: string; value?: unknown }
@@ -100,6 +101,7 @@ it('random commands, failures, snapshots and restores agree with plain maps', as
         await twin.client.write([{ map, key, value }], 'returns')
     }
     expect(twin.machine.hash()).toBe(machine.hash())
+    expect(definedPartsOf(twin.machine)?.heapBytes()).toBe(definedPartsOf(machine)?.heapBytes())
     expect([...twin.machine.snapshot()].join('|')).toBe([...machine.snapshot()].join('|'))
     await twin.client.write([{ map: 'a', key: 'other', value: 1 }], 'returns')
     expect(twin.machine.hash()).not.toBe(machine.hash())

@@ -2,6 +2,7 @@
 import { describe, expect, it } from 'vitest'
 import { MACHINE_LOG, SILENT } from '../../../src/base/log.js'
 import { defineMachine, stateMap } from '../../../src/define/index.js'
+import { oldSpaceMax } from '../../../src/node/host/memory.js'
 import { simulate } from '../../../src/sim/simulate/simulate.js'
 import { withShop } from './shop-scene.js'
 
@@ -57,4 +58,14 @@ describe.each(['advance', 'nextDeadline'] as const)('while %s throws', (name) =>
     const message = expect.stringContaining(`${name} has thrown: no such account`)
     expect(failures).toMatchObject([{ invariant: 'machine-failing', message }])
   })
+})
+
+it.each([
+  ['', 292],
+  ['--max-old-space-size=100', 100],
+  ['--max-old-space-size=50 --max_old_space_size=100', 100],
+  ['--max-old-space-size=0', 292],
+  ['--max-old-space-size=4096', 292],
+])('with the flags "%s", long-lived data may take %i of 292 MiB', (flags, mebibytes) => {
+  expect(oldSpaceMax(flags, 292 * 2 ** 20)).toBe(mebibytes * 2 ** 20)
 })

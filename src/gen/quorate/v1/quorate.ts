@@ -497,7 +497,11 @@ export interface MachineStatus {
   /** The version with which the cluster executes commands. */
   clusterVersion: number;
   /** This node lets that version rise only when the upgrade is finished. */
-  held?: boolean | undefined;
+  held?:
+    | boolean
+    | undefined;
+  /** An estimate of the heap that the state takes. Absent for a handwritten machine. */
+  stateBytes?: number | undefined;
 }
 
 /**
@@ -3463,7 +3467,7 @@ export const BackupConfirmation: MessageFns<BackupConfirmation> = {
 };
 
 function createBaseMachineStatus(): MachineStatus {
-  return { name: "", version: 0, clusterVersion: 0, held: undefined };
+  return { name: "", version: 0, clusterVersion: 0, held: undefined, stateBytes: undefined };
 }
 
 export const MachineStatus: MessageFns<MachineStatus> = {
@@ -3479,6 +3483,9 @@ export const MachineStatus: MessageFns<MachineStatus> = {
     }
     if (message.held !== undefined) {
       writer.uint32(32).bool(message.held);
+    }
+    if (message.stateBytes !== undefined) {
+      writer.uint32(40).uint64(message.stateBytes);
     }
     return writer;
   },
@@ -3526,6 +3533,14 @@ export const MachineStatus: MessageFns<MachineStatus> = {
             }
 
             message.held = reader.bool();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.stateBytes = longToNumber(reader.uint64());
             continue;
           }
         }

@@ -47,6 +47,8 @@ export interface MetricsView extends BuildInfo {
   server(): ServerView
   /** The key-value store's statistics. Null if the node runs a custom state machine. */
   readonly store: StoreNumbers | null
+  /** The size of a defined state machine. Null or absent for any other. */
+  readonly machine?: { heapBytes(): number } | null
   /** Statistics of etcd's API. Null if it is not served. */
   readonly etcd: {
     readonly watch: () => WatchStats
@@ -186,6 +188,11 @@ export class Metrics {
     )
     if (view.problems !== undefined) registerProblemMetrics(to, view.problems)
     if (view.store !== null) registerStoreMetrics(to, view.store, view.quotaBytes)
+    const { machine } = view
+    if (machine != null)
+      to.gauge('quorate_machine_state_bytes', 'Estimated heap size of the state.', () =>
+        machine.heapBytes(),
+      )
     if (view.etcd !== null) {
       registerOutcomeMetrics(to, view.etcd.outcomes)
       registerWatchMetrics(to, view.etcd.watch, view.tally)
