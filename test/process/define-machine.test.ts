@@ -8,6 +8,7 @@ import { SILENT } from '../../src/base/log.js'
 import { defineMachine, stateMap } from '../../src/define/index.js'
 import { createNode, type EmbeddedNode, type NodeOptions } from '../../src/index.js'
 import { freePorts } from '../support/ports.js'
+import { quorate } from './support/cluster.js'
 import { embedded, PATIENT, POLL } from './support/embedded-nodes.js'
 import { shopOf } from './support/shop.mjs'
 
@@ -73,7 +74,15 @@ it.each(['raft', 'pbft'] as const)(
       await startOne(at, 2)
       await ready()
     }
-    await expect.poll(() => nodes[0].status().machineVersion, POLL).toBe(2)
+    await expect
+      .poll(() => nodes.every((node) => node.status().machineVersion === 2), POLL)
+      .toBe(true)
+    const printed = async (...words: string[]) =>
+      (await quorate([...words, '--endpoints', JSON.parse(access)[0].join()])).stdout
+    expect(await printed('status')).toMatch(
+      / \d+ B [\s\S]*^n1, n2, n3.*: version 2 of .*shop.* is active$/m,
+    )
+    expect(await printed('upgrade', 'status')).toContain('The state machine runs version 2.')
     await shop().stock('coffee', 1, new Date(6))
     expect(await shop().discontinue('coffee')).toBe(true)
     const stateHashes = () => new Set(nodes.map((node) => node.status().stateHash)).size

@@ -16,7 +16,13 @@ import {
   noAnswer,
   printProblems,
 } from '../format/problems.js'
-import { archiveLines, missingMemberLines, statusJson, statusTable } from '../format/status.js'
+import {
+  archiveLines,
+  machineLines,
+  missingMemberLines,
+  statusJson,
+  statusTable,
+} from '../format/status.js'
 import { epochLines, suspicionLines } from '../format/status-pbft.js'
 import { printTable } from '../format/table.js'
 import { note, print, printJson } from '../output.js'
@@ -54,7 +60,7 @@ export async function status(flags: StatusFlags): Promise<number> {
     const columns = columnsOf(process.stdout)
     const { head, rows, lines } = fitToWidth(statusTable(seen), columns)
     printTable(head, rows)
-    const notes = [epochLines, suspicionLines, missingMemberLines, archiveLines]
+    const notes = [epochLines, suspicionLines, missingMemberLines, machineLines, archiveLines]
     for (const line of [...lines, ...notes.flatMap((linesOf) => linesOf(seen))])
       print(wrapText(line, columns))
   }

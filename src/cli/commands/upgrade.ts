@@ -48,6 +48,8 @@ export interface Upgrade {
   /** True if all features of `newest` are enabled. */
   readonly finished: boolean
   readonly features: readonly string[]
+  /** The active version of a custom state machine. */
+  readonly machineVersion?: number
   /** Set if a member supports a higher state machine version than the cluster has enabled. */
   readonly heldMachine?: { readonly version: number; readonly next: number }
 }
@@ -92,21 +94,24 @@ export function upgradeOf(seen: readonly StatusResult[], needed = 1): Upgrade | 
       ofNewest.map(({ readable }) => readable),
       needed,
     ),
-    ...heldMachineOf(
+    ...machineVersionsOf(
       statuses.flatMap(({ machine }) => machine ?? []),
       needed,
     ),
   }
 }
 
-function heldMachineOf(
+function machineVersionsOf(
   machines: readonly MachineStatus[],
   needed: number,
-): Pick<Upgrade, 'heldMachine'> {
+): Pick<Upgrade, 'machineVersion' | 'heldMachine'> {
   const highest = (versions: number[]) => versions.sort((a, b) => a - b).at(-needed) ?? 0
   const version = highest(machines.map((one) => one.clusterVersion))
   const next = highest(machines.filter(({ held }) => held).map((one) => one.version))
-  return next > version ? { heldMachine: { version, next } } : {}
+  return {
+    ...(version > 0 && { machineVersion: version }),
+    ...(next > version && { heldMachine: { version, next } }),
+  }
 }
 
 /** Returns the newest release that at least `needed` of the listed releases have reached. */
@@ -157,11 +162,12 @@ export async function upgradeStatus(
   const rows = upgrade.members.map((one) => [one.name, one.version ?? '-', one.reads ?? '-'])
   printTable(['member', 'version', 'reads up to'], rows)
   print(summary(upgrade))
-  const { heldMachine: held } = upgrade
+  const { heldMachine: held, machineVersion } = upgrade
   if (held !== undefined)
     print(
       `The state machine is held at version ${held.version}. Once all members have ${held.next}: quorate upgrade finish`,
     )
+  else if (machineVersion !== undefined) print(`The state machine runs version ${machineVersion}.`)
 }
 
 export async function finishUpgrade(flags: ClientFlags): Promise<void> {

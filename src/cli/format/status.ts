@@ -3,6 +3,7 @@
 import { bytesText } from '../../base/bytes-text.js'
 import { EVERY_PEER } from '../../consensus/fault-injection/link.js'
 import type { TargetFaults } from '../../gen/quorate/v1/faults.js'
+import { machineDisplayName } from '../../machine/identity.js'
 import type { SharedProblem } from '../../replica/problems.js'
 import {
   type EndpointStatus,
@@ -244,6 +245,20 @@ export function timeLeft({ catchUpMs }: Pick<EndpointStatus['status'], 'catchUpM
   if (catchUpMs === undefined) return ''
   const seconds = Math.ceil(catchUpMs / 1_000)
   return seconds < 120 ? `, ${seconds} s left` : `, ${Math.ceil(seconds / 60)} min left`
+}
+
+/** Returns a line for each version of a custom state machine that the nodes report. */
+export function machineLines(seen: readonly StatusResult[]): string[] {
+  const names = new MemberNames(seen)
+  const members = new Map<string, string[]>()
+  for (const { status } of successfulStatuses(seen)) {
+    if (status.machine === undefined) continue
+    const { name, version, clusterVersion } = status.machine
+    const code = version === clusterVersion ? '' : `, with the code of version ${version}`
+    const text = `version ${clusterVersion} of ${machineDisplayName(name)} is active${code}`
+    members.set(text, [...(members.get(text) ?? []), names.of(status.name)])
+  }
+  return [...members].map(([text, all]) => `${all.join(', ')}: ${text}`)
 }
 
 function storeText({ storeBytes, quotaBytes, machine }: EndpointStatus['status']): string {
