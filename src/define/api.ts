@@ -34,6 +34,11 @@ export interface KeyRange {
   readonly start?: string | undefined
   /** The maximum number of keys. Default: no limit. */
   readonly limit?: number | undefined
+  /**
+   * Selects in descending order, with `start` as the highest key. It throws in a command, `advance`
+   * and `nextDeadline`. Default: false.
+   */
+  readonly reverse?: boolean | undefined
 }
 
 /** A map of the state, as a query sees it. Keys are strings, ordered as by `<`. */

@@ -224,6 +224,48 @@ it.each([[[]], [['state maps 2']], [['{"sum":1}']], [['quorate maps 1', 'items\n
   },
 )
 
+describe('reverse', () => {
+  it('finds the highest key of each prefix and start, across the nodes of the tree', async () => {
+    const { client, machine } = hosted(first)
+    const numbers = Array.from({ length: 1_200 }, (_, at) => String(2 * at).padStart(4, '0'))
+    const keys = ['', ...numbers, `3${'\uffff'.repeat(1023)}`, '4']
+    for (const key of keys) await client.set(key, 1)
+    const highest = (range: object) =>
+      machine.state.items.keys({ ...range, reverse: true, limit: 1 })[0]
+    for (let at = 0; at < 2_400; at++) {
+      const start = String(at).padStart(4, '0')
+      expect(highest({ start })).toBe(numbers[at >> 1])
+      expect(highest({ prefix: start.slice(0, 3) })).toBe(`${start.slice(0, 3)}8`)
+    }
+    expect([highest({}), highest({ start: '' }), highest({ prefix: '3' })]).toEqual([
+      '4',
+      '',
+      keys.at(-2),
+    ])
+    expect(() => machine.state.items.keys({ reverse: 1 as never })).toThrow(TypeError)
+  })
+
+  // Members of 0.8.0 do the same, and these results are replicated.
+  it.each([true, false, undefined])('throws in replicated code, even as %s', (reverse) => {
+    const list = ({ items }: { items: Pick<StateMap<unknown>, 'keys'> }) =>
+      items.keys({ reverse }).length
+    const functions = {
+      commands: { list },
+      queries: { read: list },
+      advance: list,
+      nextDeadline: list,
+    }
+    const { apply, machine, logged, context } = hosted(
+      defineMachine({ name: 'shop', state, ...functions }),
+    )
+    machine.advance?.(context)
+    expect([apply('1 list'), machine.nextDeadline?.()]).toEqual(['failed', null])
+    const message = 'a range can have the strings prefix and start, and a whole number limit'
+    expect(logged).toMatchObject([{ message }, { message }, { message }])
+    expect(String(machine.query(Buffer.from('1 read')))).toBe('ok 0')
+  })
+})
+
 it('a loop over a map sees the keys of its start', async () => {
   const { client } = attempt((items) => {
     for (const [key] of items) items.set(`${key}+`, 1)

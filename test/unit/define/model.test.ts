@@ -31,6 +31,13 @@ const store = defineMachine({
 type Model = Record<'a' | 'b', Map<string, unknown>>
 const sorted = (map: Map<string, unknown>) => [...map].sort(([x], [y]) => (x < y ? -1 : 1))
 
+function selected(map: Map<string, unknown>, { prefix = '', start, limit, reverse }: KeyRange) {
+  const isFromStart = (key: string) =>
+    start === undefined || (reverse ? key <= start : key >= start)
+  const matching = sorted(map).filter(([key]) => key.startsWith(prefix) && isFromStart(key))
+  return (reverse ? matching.reverse() : matching).slice(0, limit)
+}
+
 const key = fc.oneof(
   fc.integer({ min: 0, max: 150 }).map(String),
   fc.constantFrom('', '\n', '\t', '"', '\ud800', '\uffff', '😀', '__proto__'),
@@ -53,7 +60,10 @@ const ending = fc.oneof(
   fc.constant<Ending>('returns'),
   fc.constantFrom<Ending>('rejects', 'crashes', 'stores a Set', 'returns NaN'),
 )
-const range = fc.record({ prefix: key, start: key, limit: fc.nat(40) }, { requiredKeys: [] })
+const range = fc.record(
+  { prefix: key, start: key, limit: fc.nat(40), reverse: fc.boolean() },
+  { requiredKeys: [] },
+)
 const step = fc.record({
   writes,
   ending,
@@ -87,9 +97,8 @@ it('random commands, failures, snapshots and restores agree with plain maps', as
         model = saved.model
         expect(machine.hash()).toBe(saved.hash)
       }
-      const { prefix = '', start = '', limit } = range
-      const matching = sorted(model[map]).filter(([key]) => key.startsWith(prefix) && key >= start)
-      expect(machine.state[map].entries(range)).toEqual(matching.slice(0, limit))
+      expect(machine.state[map].entries(range)).toEqual(selected(model[map], range))
+      expect(await client.list(map, range)).toEqual(selected(model[map], range))
       expect(machine.state[map].size).toBe(model[map].size)
     }
 
