@@ -186,8 +186,23 @@ export type MachineClient<Functions> = {
 
 /** The state machine of one node. */
 export interface MachineInstance<Values> extends StateMachine {
-  /** This node's current maps, for the invariants of `simulate` and for local reads. */
+  /**
+   * This node's current maps, for the invariants of `simulate` and for local reads. They are empty
+   * or outdated until the node has replayed its log.
+   */
   readonly state: Readable<Values>
+  /**
+   * A live read of this node's state, which can be stale. It yields the result of `read` once the
+   * node has replayed its log, and then each different result. A slow consumer skips to the latest
+   * one. It ends when `signal` aborts or the node stops, and throws what `read` throws. `read` must
+   * be synchronous, and return plain data.
+   *
+   *     for await (const left of machine.watch(({ items }) => items.get('tea')?.left)) show(left)
+   */
+  watch<Result>(
+    read: (state: Readable<Values>) => Result,
+    options?: { readonly signal?: AbortSignal | undefined },
+  ): AsyncGenerator<Result, void>
 }
 
 /** What `defineMachine` returns. */

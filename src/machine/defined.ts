@@ -11,6 +11,8 @@ export interface DefinedParts {
   heapBytes(): number
   /** Returns which of `advance` and `nextDeadline` threw at its last call, and why. Null if none. */
   failure(): { readonly name: string; readonly why: string } | null
+  /** While paused, watches yield nothing. `close` ends them, and all later ones. */
+  readonly watches: { setPaused(isPaused: boolean): void; close(): void }
 }
 
 /** Returns null for a handwritten machine, and for the key-value store. */

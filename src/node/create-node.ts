@@ -3,6 +3,7 @@ import { inspect, types } from 'node:util'
 import { isQuorateError, withKind } from '../base/error-kind.js'
 import { MACHINE_LOG } from '../base/log.js'
 import type { EtcdClient } from '../client/etcd/client.js'
+import { definedPartsOf } from '../machine/defined.js'
 import { identityOf, identityProblem } from '../machine/identity.js'
 import type { StateMachine } from '../machine/state-machine.js'
 import { NodeError } from '../replica/errors.js'
@@ -127,6 +128,9 @@ export async function startEmbeddedNode(
     ...(log === undefined ? {} : { log }),
     ...(host === undefined ? {} : { host }),
   }
+  // Hide the replay from watches, as from stale reads: it passes through states of the past.
+  const watches = machine && definedPartsOf(machine)?.watches
+  watches?.setPaused(true)
   const node = await startNode(config, parts).catch((error: unknown) => {
     // The node never ran, so the machine is still unused and can be passed to the next attempt.
     if (machine !== undefined) taken.delete(machine)
@@ -135,6 +139,9 @@ export async function startEmbeddedNode(
     throw isKnown || !types.isNativeError(error) ? error : withKind('NodeFailed', error)
   })
   node.closed.catch(replaceFlagNames)
+  void node.status.readiness.caughtUp.then(() => watches?.setPaused(false))
+  if (node.life.hasEnded) watches?.close()
+  else node.life.atEnd('replica', () => watches?.close())
   node.status.notices.isEmbedded = true
   if (log === undefined)
     node.status.problems.follow((warning) => warnApplication(log, `${config.name}: ${warning}`))

@@ -156,6 +156,33 @@ it('a restart that rewrites history stops the node, unless the new state is acce
   expect(warnings.filter((text) => text.includes('acceptReplayedState'))).toHaveLength(1)
 })
 
+it.each(['raft', 'pbft'] as const)(
+  'over %s, a watch continues through the loss of the leader, and ends with its node',
+  async (protocol) => {
+    const { nodes, startAll, startOne, ready } = await clusterOf(protocol)
+    await startAll(1)
+    const leader = await nodes[0].leaderKnown(PATIENT)
+    const at = leader === 'n2' ? 2 : 1
+    const shop = () => shopOf(1).connect(nodes[at], PATIENT)
+    for (let left = 1; left <= 8; left++) await shop().stock('tea', left)
+    await nodes[at].close()
+
+    const machine = shopOf(1).create()
+    const starting = startOne(at, 1, { machine })
+    const results = machine.watch(({ items }) => items.get('tea')?.left)
+    // The states of the replay are not shown.
+    expect((await results.next()).value).toBe(8)
+    await starting
+    await ready()
+    await nodes[Number(leader.slice(1)) - 1].close()
+    await shop().sell('tea', 3)
+    expect((await results.next()).value).toBe(5)
+    const last = results.next()
+    await nodes[at].close()
+    expect([(await last).done, (await machine.watch(() => 1).next()).done]).toEqual([true, true])
+  },
+)
+
 it('finishUpgrade waits for the replay check', async () => {
   const dataDir = join((await embedded(1)).root, 'n1')
   const options = { dataDir, holdMachineVersion: true }
