@@ -1,8 +1,10 @@
+import { setImmediate } from 'node:timers/promises'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { SILENT } from '../../../src/base/log.js'
 import { defineMachine, type KeyRange, stateMap } from '../../../src/define/index.js'
 import { definedPartsOf } from '../../../src/machine/defined.js'
+import { Hasher } from '../../../src/machine/hash.js'
 import { hosted } from './hosted.js'
 
 type Write = { map: 'a' | 'b'; key: string; value?: unknown }
@@ -117,6 +119,94 @@ it('random commands, failures, snapshots and restores agree with plain maps', as
   })
   await fc.assert(run, { numRuns: process.env.QUORATE_TESTS === 'all' ? 500 : 15 })
 })
+
+type Access = Write & { read?: 'get' | 'size' | 'entries' | 'loop' }
+
+it('a command reads its own writes, whether they are held back or in the trees', async () => {
+  const mixer = defineMachine({
+    name: 'store',
+    state: { a: stateMap<unknown>(), b: stateMap<unknown>() },
+    commands: {
+      run(state, accesses: Access[], fails: boolean) {
+        seen = accesses.map(({ map, key, value, read }) => {
+          const one = state[map]
+          if (read === undefined) return value === undefined ? one.delete(key) : one.set(key, value)
+          if (read === 'get') return [one.has(key), one.get(key)]
+          return read === 'size' ? one.size : read === 'loop' ? [...one] : one.entries()
+        })
+        if (fails) throw new Error('no')
+      },
+    },
+  })
+  let seen: unknown[] = []
+  // Few keys, so that accesses meet. The long values lie on both sides of the hash buffer's size.
+  const common = { map, key: fc.constantFrom('', 'k', 'l', 'é') }
+  const long = fc.integer({ min: 5_440, max: 5_470 }).map((length) => '€'.repeat(length))
+  const access = fc.oneof(
+    {
+      weight: 30,
+      arbitrary: fc.record({
+        ...common,
+        value: fc.option(fc.oneof(fc.nat(3), fc.string(), long), { nil: undefined, freq: 3 }),
+      }),
+    },
+    { weight: 15, arbitrary: fc.record({ ...common, read: fc.constant('get' as const) }) },
+    {
+      weight: 2,
+      arbitrary: fc.record({ ...common, read: fc.constantFrom('size', 'entries', 'loop') }),
+    },
+  )
+  const accesses = fc.oneof(
+    ...[4, 60].map((maxLength) => fc.array<Access>(access, { maxLength, size: 'max' })),
+  )
+  const commands = fc.array(fc.tuple(accesses, fc.boolean()), { minLength: 4, maxLength: 10 })
+  const paths = new Set<string>()
+  const run = fc.asyncProperty(commands, async (commands) => {
+    const { machine, client } = hosted(mixer, SILENT)
+    let model: Model = { a: new Map(), b: new Map() }
+    const watched = { a: [] as unknown, b: [] as unknown }
+    for (const map of ['a', 'b'] as const)
+      void (async () => {
+        for await (const entries of machine.watch((state) => state[map].entries()))
+          watched[map] = entries
+      })()
+    for (const [accesses, fails] of commands) {
+      const [chunks, bytes] = [machine.snapshot(), [...machine.snapshot()].join()]
+      const changed = { a: new Map(model.a), b: new Map(model.b) }
+      const expected = accesses.map(({ map, key, value, read }) => {
+        const one = changed[map]
+        if (read === undefined)
+          return value === undefined ? one.delete(key) : void one.set(key, value)
+        if (read === 'get') return [one.has(key), one.get(key)]
+        return read === 'size' ? one.size : sorted(one)
+      })
+      await client.run(accesses, fails).catch(() => {})
+      expect(seen).toEqual(expected)
+      if (!fails) model = changed
+      for (let turn = 0; turn < 3; turn++) await setImmediate()
+      expect(watched).toEqual({ a: sorted(model.a), b: sorted(model.b) })
+      expect([...chunks].join()).toBe(bytes)
+      expect(machine.hash()).toBe(hashOf(model))
+      const lists = accesses.some(({ read = 'get' }) => read !== 'get')
+      const writes = accesses.filter(({ read }) => read === undefined).length
+      if (writes > 0) paths.add(`${lists ? 'listed' : writes > 16 ? 'many' : 'held'} ${fails}`)
+    }
+  })
+  await fc.assert(run, { numRuns: process.env.QUORATE_TESTS === 'all' ? 2_000 : 60 })
+  expect(paths.size).toBe(6)
+})
+
+/** The hash of these maps, computed from scratch, for values without dates. */
+function hashOf(model: Model): string {
+  let [sumA, sumB] = [0, 0]
+  for (const [name, map] of Object.entries(model))
+    for (const [key, value] of map) {
+      const bytes = Buffer.from([name, JSON.stringify(key), JSON.stringify(value)].join('\n'))
+      const { a, b } = new Hasher().begin(0).bytes(bytes).finish()
+      ;[sumA, sumB] = [(sumA + a) | 0, (sumB + b) | 0]
+    }
+  return new Hasher().begin(0).pair(sumA, sumB).finish().hex()
+}
 
 it('arbitrary bytes never throw, and change nothing unless the command succeeds', () => {
   const valid = store.operation(
