@@ -197,7 +197,10 @@ export interface MachineInstance<Values> extends StateMachine {
    * one. It ends when `signal` aborts or the node stops, and throws what `read` throws. `read` must
    * be synchronous, and return plain data.
    *
-   *     for await (const left of machine.watch(({ items }) => items.get('tea')?.left)) show(left)
+   *     const state = { counts: stateMap<number>() }
+   *     const machine = defineMachine({ name: 'votes', state, commands: {} }).create()
+   *     await createNode({ dataDir: '.data', machine })
+   *     for await (const count of machine.watch(({ counts }) => counts.get('tea'))) console.log(count)
    */
   watch<Result>(
     read: (state: Readable<Values>) => Result,
