@@ -6,6 +6,7 @@ import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } f
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { generateSecret } from '../../src/crypto/cluster-secret.js'
+import { defineMachine, stateMap } from '../../src/define/index.js'
 import { createNode, type EmbeddedNode, type NodeOptions } from '../../src/index.js'
 import { folderWith } from '../support/disk-steps.js'
 import { interceptFiles } from '../support/file-calls.js'
@@ -124,6 +125,27 @@ it('a restart survives each failed call, and continues its archive', OPTIONS, as
   }
   const scenario = { prepare: saved(root), attempt: () => archived('b'), check }
   await failEachCall(root, scenario, /^readFile data.node.branches/)
+})
+
+it('a restart of a defined machine survives each failed call', OPTIONS, async () => {
+  const root = folderWith()
+  const set = defineMachine({
+    name: 'set',
+    state: { keys: stateMap<true>() },
+    commands: {
+      add({ keys }, key: string) {
+        keys.set(key, true)
+        return keys.keys().join()
+      },
+    },
+  })
+  const add = (key: string) =>
+    withNode({ dataDir: join(root, 'data'), machine: set.create() }, (node) =>
+      set.connect(node, PATIENT).add(key),
+    )
+  await add('a')
+  const check = async () => expect(await add('c')).toBe('a,b,c')
+  await failEachCall(root, { prepare: saved(root), attempt: () => add('b'), check }, /node.replay/)
 })
 
 it.each(['an invitation', 'auto-join'])(

@@ -253,6 +253,12 @@ describe('a correct machine causes no alarm', () => {
     }))
 })
 
+it('a node whose replay is not verified is not ready, although it has caught up', () =>
+  withShop({ protocol: 'raft', members: 1 }, async (_, { node }) => {
+    Object.defineProperty(node?.data.replay, 'pending', { value: 'not verified' })
+    expect(node?.status.notReady()).toBe('not verified')
+  }))
+
 const FIELDS = ['format', 'cluster', 'uid', 'index', 'term', 'time', 'hash', 'checksum']
 
 it.each(['format', 'cluster', 'uid', 'term', 'time', 'checksum', 'hash'])(
