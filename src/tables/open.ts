@@ -254,14 +254,23 @@ class OpenedDatabase<L extends api.Layout> extends Database<L> implements Opened
   }
 
   #replacing(what: string, worker: api.Worker): api.Worker {
-    this.#replace(what, () => void worker.close().catch(this.#onError))
-    return worker
+    const close = async (options?: api.CloseOptions): Promise<void> => {
+      await worker.close(options)
+      // Otherwise the handler of a closed worker would stay in memory until the tables close.
+      forget()
+    }
+    const forget = this.#replace(what, () => void close().catch(this.#onError))
+    return { close, [Symbol.asyncDispose]: () => close() }
   }
 
-  #replace(what: string, end: () => void): void {
+  /** Returns a function that unregisters `end`. */
+  #replace(what: string, end: () => void): () => void {
     const name = `${this.#name} ${what}`
     replaceable().get(name)?.()
     replaceable().set(name, end)
     this.#entries.set(name, end)
+    return () => {
+      for (const all of [replaceable(), this.#entries]) if (all.get(name) === end) all.delete(name)
+    }
   }
 }

@@ -4,6 +4,8 @@ import * as fs from 'node:fs'
 import { connect, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
 import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { LocalProcess } from '../../src/cli/local/process.js'
 import { connectToDirectory } from '../../src/client/directory.js'
@@ -11,7 +13,14 @@ import { readHolder } from '../../src/client/holder.js'
 import { Client, EtcdClient } from '../../src/client/index.js'
 import { createNode } from '../../src/index.js'
 import { DirectoryLock } from '../../src/node/directory/lock.js'
-import { type DirectoryOptions, indexed, openTables, queue, table } from '../../src/tables/index.js'
+import {
+  type DirectoryOptions,
+  indexed,
+  openTables,
+  queue,
+  table,
+  type Worker,
+} from '../../src/tables/index.js'
 import { freePorts } from '../support/ports.js'
 import { tablesContract } from '../support/tables-contract.js'
 import { testCluster } from './support/cluster.js'
@@ -385,6 +394,25 @@ describe('a hot reload', () => {
         .toBe(false)
     }
     expect(ran.sort()).toEqual(['0 a', '0 b', '1 a', '1 b', '2 a', '2 b'])
+  })
+
+  it('keeps no handler of a closed worker or cron job', async () => {
+    const { db } = open({ dataDir: newPath() })
+    const useOnce = async (start: (handler: () => void) => Worker) => {
+      const handler = () => {}
+      await start(handler).close()
+      return new WeakRef(handler)
+    }
+    const handlers = [
+      await useOnce((handler) => db.work('mail', handler)),
+      await useOnce((handler) => db.cron('yearly', '0 0 1 1 *', handler)),
+    ]
+    setFlagsFromString('--expose-gc')
+    const kept = () => {
+      runInNewContext('gc()')
+      return handlers.filter((handler) => handler.deref() !== undefined).length
+    }
+    await expect.poll(kept, { interval: 500 }).toBe(0)
   })
 
   it('leaves a dropped index away, which only the earlier tables declare', async () => {
