@@ -15,12 +15,12 @@ function tableOf(heading: string): string[][][] {
 }
 
 it('the manual states exactly the cells that are limits', () => {
-  const stated = tableOf('Limits').flatMap(([promises = [], ways = [], protocol]) =>
+  const stated = tableOf('Limits').flatMap(([promises = [], ways = [], protocols = []]) =>
     promises.flatMap((promise) =>
-      ways.map((way) => `${promise}, ${way}, ${String(protocol).toLowerCase()}`),
+      ways.flatMap((way) => protocols.map((one) => `${promise}, ${way}, ${one.toLowerCase()}`)),
     ),
   )
-  const limits = CELLS.filter(({ verdict }) => verdict.is === 'limit')
+  const limits = CELLS.filter(({ verdict }) => verdict.is === 'limit' || 'hasGap' in verdict)
   expect(stated.sort()).toEqual(
     limits.map(({ promise, way, protocol }) => `${promise}, ${way}, ${protocol}`).sort(),
   )

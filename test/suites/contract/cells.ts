@@ -4,13 +4,15 @@
  */
 import type { ProtocolName } from '../../../src/consensus/protocols.js'
 import type { PROMISES } from './promises.js'
+import type { SEEDED_PROMISES } from './seeded.js'
 import type { WAYS } from './ways.js'
 
 export type WayName = keyof typeof WAYS
-export type PromiseName = keyof typeof PROMISES
+export type PromiseName = keyof typeof PROMISES | keyof typeof SEEDED_PROMISES
 
 export type Verdict =
-  | { readonly is: 'kept' }
+  /** With `hasGap`, it fails in a special situation. gaps.test.ts shows it, and the page states it. */
+  | { readonly is: 'kept'; readonly hasGap?: true }
   | { readonly is: 'void'; readonly because: string }
   /** The promise runs all the same, and has to fail in this way. docs/promises.md states it. */
   | { readonly is: 'limit'; readonly failure: RegExp }
@@ -23,11 +25,13 @@ export interface Cell {
 }
 
 const KEPT: Verdict = { is: 'kept' }
+const GAP: Verdict = { is: 'kept', hasGap: true }
 
 const NO_CALL: Verdict = { is: 'void', because: 'it has no such call' }
 const NO_LEARNERS: Verdict = { is: 'void', because: 'PBFT has no learners' }
 const NO_PEERS: Verdict = { is: 'void', because: 'a command runs only a node without peers' }
 const BRIEF: Verdict = { is: 'void', because: 'its node ends with the command' }
+const ONE_CALL: Verdict = { is: 'void', because: 'a command exits after one call' }
 const FOR_PBFT: Verdict = { is: 'void', because: 'a gateway refuses a Raft cluster' }
 
 const BANNED: Verdict = { is: 'limit', failure: /rpc not supported for learner/ }
@@ -50,13 +54,16 @@ const TABLE: Record<WayName, Record<PromiseName, readonly [raft: Verdict, pbft: 
     rights: [KEPT, KEPT],
     archive: [KEPT, HOURLY],
     problems: [KEPT, KEPT],
+    procedures: [NO_CALL, NO_CALL],
+    fleets: [KEPT, KEPT],
+    release: [KEPT, KEPT],
   },
   EtcdClient: {
     values: [KEPT, KEPT],
     errors: [KEPT, KEPT],
     readiness: [KEPT, KEPT],
     calls: [KEPT, KEPT],
-    watches: [KEPT, KEPT],
+    watches: [GAP, GAP],
     leases: [KEPT, KEPT],
     workers: [KEPT, KEPT],
     learner: [BANNED, NO_LEARNERS],
@@ -66,6 +73,9 @@ const TABLE: Record<WayName, Record<PromiseName, readonly [raft: Verdict, pbft: 
     rights: [KEPT, KEPT],
     archive: [KEPT, HOURLY],
     problems: [KEPT, KEPT],
+    procedures: [GAP, KEPT],
+    fleets: [KEPT, KEPT],
+    release: [KEPT, KEPT],
   },
   'remote tables': {
     values: [KEPT, KEPT],
@@ -82,6 +92,9 @@ const TABLE: Record<WayName, Record<PromiseName, readonly [raft: Verdict, pbft: 
     rights: [KEPT, KEPT],
     archive: [KEPT, HOURLY],
     problems: [KEPT, KEPT],
+    procedures: [KEPT, KEPT],
+    fleets: [KEPT, KEPT],
+    release: [KEPT, KEPT],
   },
   createNode: {
     values: [KEPT, KEPT],
@@ -98,6 +111,9 @@ const TABLE: Record<WayName, Record<PromiseName, readonly [raft: Verdict, pbft: 
     rights: [ROOT, KEPT],
     archive: [KEPT, HOURLY],
     problems: [KEPT, KEPT],
+    procedures: [KEPT, KEPT],
+    fleets: [KEPT, KEPT],
+    release: [KEPT, KEPT],
   },
   holder: {
     values: [KEPT, KEPT],
@@ -114,6 +130,9 @@ const TABLE: Record<WayName, Record<PromiseName, readonly [raft: Verdict, pbft: 
     rights: [ROOT, KEPT],
     archive: [KEPT, HOURLY],
     problems: [KEPT, KEPT],
+    procedures: [KEPT, KEPT],
+    fleets: [KEPT, KEPT],
+    release: [KEPT, KEPT],
   },
   'second process': {
     values: [KEPT, KEPT],
@@ -130,6 +149,9 @@ const TABLE: Record<WayName, Record<PromiseName, readonly [raft: Verdict, pbft: 
     rights: [ROOT, KEPT],
     archive: [KEPT, HOURLY],
     problems: [KEPT, KEPT],
+    procedures: [KEPT, KEPT],
+    fleets: [KEPT, KEPT],
+    release: [KEPT, KEPT],
   },
   command: {
     values: [KEPT, KEPT],
@@ -146,6 +168,9 @@ const TABLE: Record<WayName, Record<PromiseName, readonly [raft: Verdict, pbft: 
     rights: [ROOT, KEPT],
     archive: [KEPT, HOURLY],
     problems: [KEPT, KEPT],
+    procedures: [NO_CALL, NO_CALL],
+    fleets: [ONE_CALL, ONE_CALL],
+    release: [ONE_CALL, ONE_CALL],
   },
   'lone command': {
     values: [KEPT, NO_PEERS],
@@ -162,13 +187,16 @@ const TABLE: Record<WayName, Record<PromiseName, readonly [raft: Verdict, pbft: 
     rights: [ROOT, NO_PEERS],
     archive: [KEPT, NO_PEERS],
     problems: [KEPT, NO_PEERS],
+    procedures: [NO_CALL, NO_PEERS],
+    fleets: [ONE_CALL, NO_PEERS],
+    release: [ONE_CALL, NO_PEERS],
   },
   gateway: {
     values: [FOR_PBFT, KEPT],
     errors: [FOR_PBFT, KEPT],
     readiness: [FOR_PBFT, KEPT],
     calls: [FOR_PBFT, KEPT],
-    watches: [FOR_PBFT, KEPT],
+    watches: [FOR_PBFT, GAP],
     leases: [FOR_PBFT, KEPT],
     workers: [FOR_PBFT, KEPT],
     learner: [FOR_PBFT, NO_LEARNERS],
@@ -178,6 +206,9 @@ const TABLE: Record<WayName, Record<PromiseName, readonly [raft: Verdict, pbft: 
     rights: [FOR_PBFT, KEPT],
     archive: [FOR_PBFT, HOURLY],
     problems: [FOR_PBFT, KEPT],
+    procedures: [FOR_PBFT, GAP],
+    fleets: [FOR_PBFT, KEPT],
+    release: [FOR_PBFT, KEPT],
   },
 }
 

@@ -1,10 +1,11 @@
 /** What the promises ask of a way in, and how each of the three APIs does it. */
 import type { Client, EtcdClient, Lease } from '../../../src/client/index.js'
+import type { EmbeddedNode } from '../../../src/index.js'
 import { queue, type Tables, table } from '../../../src/tables/index.js'
 import { quorate } from '../../process/support/cluster.js'
 
 export const LAYOUT = { rows: table<string>(), jobs: queue<string>() }
-type Db = Tables<typeof LAYOUT>
+export type Db = Tables<typeof LAYOUT>
 
 /** The kinds of error that an API has for each cause. Those of a command are its exit codes. */
 type Kinds = Readonly<Record<'tooLarge' | 'full' | 'denied' | 'unavailable', readonly string[]>>
@@ -21,6 +22,10 @@ export interface Calls {
   /** Puts the key with a lease that is kept alive. */
   lease?(key: string, seconds: number): Promise<Lease>
   tables?(): Db
+  /** The objects behind these calls, for promises that use more of their APIs. */
+  readonly client?: Client
+  readonly etcd?: EtcdClient
+  readonly node?: EmbeddedNode
   /** What it has told its user beside the results. */
   readonly warnings?: readonly string[]
 }
@@ -46,6 +51,7 @@ const OF_CLIENTS: Kinds = {
 export function clientCalls(client: Client): Calls {
   return {
     kinds: OF_CLIENTS,
+    client,
     put: (key, value) => client.put(key, value),
     get: async (key) => (await client.get(key))?.value.toString() ?? null,
     delete: (key) => client.del(key),
@@ -55,6 +61,7 @@ export function clientCalls(client: Client): Calls {
 export function etcdCalls(client: EtcdClient, tables: () => Db): Calls {
   return {
     kinds: OF_CLIENTS,
+    etcd: client,
     hasPlainPuts: true,
     put: (key, value) => client.put(key, value),
     get: async (key) => (await client.get(key))?.value.toString() ?? null,

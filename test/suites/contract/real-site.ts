@@ -7,7 +7,11 @@ import { reservePorts } from '../../../src/cli/local/ports.js'
 import { LocalProcess } from '../../../src/cli/local/process.js'
 import { createNode } from '../../../src/index.js'
 import { Folder } from '../../../src/node/archive/folder.js'
+import { Relay } from './relay.js'
 import type { Flags, Site } from './site.js'
+
+/** The distance from a peer port to its relay's port. */
+const RELAY_OFFSET = 10
 
 export async function onRealSite(script: (site: Site) => Promise<void>): Promise<void> {
   const root = mkdtempSync(join(tmpdir(), 'quorate-contract-'))
@@ -19,6 +23,9 @@ export async function onRealSite(script: (site: Site) => Promise<void>): Promise
     running.set(name, started)
     return started
   }
+  const stop = async (name: string) => void (await running.get(name)!.stop('SIGKILL'))
+  const relays = new Map<string, Relay>()
+  const offsetOf = (name: string) => 2 * Number(name.slice(1))
   const url = join(root, 'archive')
   mkdirSync(url)
   try {
@@ -27,16 +34,28 @@ export async function onRealSite(script: (site: Site) => Promise<void>): Promise
       archive: { url, objects: new Folder(url) },
       reach: {},
       seat(name) {
-        const at = 2 * Number(name.slice(1))
-        return { client: address(at), peer: address(at + 1), dataDir: join(root, name) }
+        const [client, listenPeer] = [address(offsetOf(name)), address(offsetOf(name) + 1)]
+        const peer = relays.get(name)?.address ?? listenPeer
+        return { client, peer, listenPeer, dataDir: join(root, name) }
       },
       serve: (name, flags) => void start(name, 'serve', flags),
       createNode,
-      async gateway(flags) {
-        await start('gateway', 'gateway', { ...flags, listen: address(0) }).logs('listening')
-        return address(0)
+      async gateway(name, flags) {
+        const listen = address(name === 'gateway' ? 0 : 1)
+        await start(name, 'gateway', { ...flags, listen }).logs('listening')
+        return listen
       },
-      kill: async (name) => void (await running.get(name)!.stop('SIGKILL')),
+      stopGateway: stop,
+      kill: stop,
+      wipe: (name) => rmSync(join(root, name), { recursive: true }),
+      async relayPeers(names) {
+        for (const name of names) {
+          const port = ports.from + offsetOf(name) + 1
+          relays.set(name, await Relay.start(port + RELAY_OFFSET, port))
+        }
+      },
+      cut: (name, { direction }) => relays.get(name)!.cut(direction),
+      dropConnections: (name) => relays.get(name)!.dropConnections(),
       lose(name) {
         running.get(name)!.pause()
         return () => running.get(name)!.resume()
@@ -45,6 +64,7 @@ export async function onRealSite(script: (site: Site) => Promise<void>): Promise
     })
   } finally {
     await Promise.all([...running.values()].map((one) => one.stop('SIGKILL')))
+    for (const relay of relays.values()) relay.close()
     ports.release()
     rmSync(root, { recursive: true, force: true, maxRetries: 3 })
   }

@@ -3,8 +3,8 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { quorate } from '../../process/support/cluster.js'
 import { CELLS, type Cell } from './cells.js'
+import { createPki } from './pki.js'
 import { PROMISES } from './promises.js'
 import { Scene } from './scene.js'
 import type { Site } from './site.js'
@@ -20,18 +20,19 @@ export function testCells(
   let pki = ''
   beforeAll(async () => {
     pki = mkdtempSync(join(tmpdir(), 'quorate-contract-'))
-    const names = ['--nodes', 'n1,n2,n3,n4', '--clients', 'app,admin', '--root', 'admin']
-    expect((await quorate(['pki', '--protocol', 'pbft', ...names, '--dir', pki])).code).toBe(0)
+    await createPki(pki)
   })
   afterAll(() => rmSync(pki, { recursive: true }))
 
   for (const { way, promise, protocol, verdict } of CELLS.filter(isChosen)) {
-    if (verdict.is === 'void') continue
+    // seeded.ts runs the other promises.
+    if (verdict.is === 'void' || !(promise in PROMISES)) continue
+    const keep = PROMISES[promise as keyof typeof PROMISES]
     const title = `${promise}, ${way}, ${protocol}${verdict.is === 'limit' ? ' (a limit)' : ''}`
     it(title, { concurrent }, async () => {
       const run = onSite((site) => {
         const scene = new Scene(site, protocol, WAYS[way], pki)
-        return PROMISES[promise](scene).finally(() => scene.close())
+        return keep(scene).finally(() => scene.close())
       })
       await (verdict.is === 'limit' ? expect(run).rejects.toThrow(verdict.failure) : run)
     })

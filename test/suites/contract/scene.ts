@@ -6,8 +6,10 @@
 
 import { join } from 'node:path'
 import { toHex } from '../../../src/base/bytes.js'
+import { SILENT } from '../../../src/base/log.js'
 import { dialEndpoint } from '../../../src/client/dial.js'
 import { Client, EtcdClient, type PbftTrust } from '../../../src/client/index.js'
+import { clientTls } from '../../../src/client/tls.js'
 import type { ProtocolName } from '../../../src/consensus/protocols.js'
 import { readClusterFile } from '../../../src/crypto/cluster-file.js'
 import { readKeyFile } from '../../../src/crypto/key-file.js'
@@ -18,9 +20,10 @@ import { CommandTag, encodeCommand } from '../../../src/machine/kv/commands.js'
 import { etcdAuth } from '../../../src/rpc/etcd-services.js'
 import { health } from '../../../src/rpc/services.js'
 import type { Program } from './program.js'
-import { type Flags, type Site, until } from './site.js'
+import { type Flags, type GatewayName, type Site, until } from './site.js'
 
 export interface Way {
+  readonly api: 'Client' | 'EtcdClient' | 'tables' | 'command'
   /** Where the member `home` runs. `alone`: in the program, and it has no peers. */
   readonly home: 'server' | 'program' | 'alone'
   /** Over PBFT it trusts the servers, which have its key. Otherwise none has a client's key. */
@@ -32,9 +35,13 @@ export interface Way {
 
 /** What a promise changes of the defaults, for a server and for a program. */
 export interface Settings {
+  readonly gatewayFlags?: Flags
   readonly flags?: Flags
   readonly options?: Partial<NodeOptions>
 }
+
+/** Raft: the user of `asOtherApplication`, once authentication is enabled. */
+export const ROOT = { name: 'root', password: 'secret' }
 
 export class Scene {
   readonly site: Site
@@ -47,8 +54,17 @@ export class Scene {
   /** What a remote program is given. */
   endpoints: readonly string[]
   login: { readonly user?: { name: string; password: string } } = {}
+  /** Whether the members' ports use TLS. Only real machines support it. */
+  hasTls = false
+  /** What the tables have reported to `onError`. An `Error` would keep them alive in its stack. */
+  readonly reported: string[] = []
+  /** The callbacks that the application passes. The promises cause problems, so these are quiet. */
+  callbacks = this.#newCallbacks()
+  /** The endpoints of the running gateways. */
+  readonly gateways = new Map<GatewayName, Promise<string>>()
   readonly #pki: string
-  readonly #atEnd: (() => unknown)[] = []
+  readonly #owned: { close(): unknown }[] = []
+  #turn = 0
   #isHomeAdded = false
 
   /** `pki`: a folder of `quorate pki`, with the clients `app` and `admin`, which is root. */
@@ -68,18 +84,51 @@ export class Scene {
   }
 
   get clientOptions() {
-    return { endpoints: this.endpoints, ...this.site.reach, ...this.login }
+    return { endpoints: this.endpoints, ...this.site.reach, ...this.login, ...this.#tlsOf('app') }
+  }
+
+  /** Starts the gateway unless it runs, and resolves with the options of its clients. */
+  async throughGateway(name: GatewayName = 'gateway') {
+    const { tls } = this.#tlsOf('app')
+    if (!this.gateways.has(name)) {
+      const started = this.site.gateway(name, {
+        clusterFile: this.file('cluster.json'),
+        signingKeyFile: this.file(name === 'gateway' ? 'app.key' : 'admin.key'),
+        endpoints: this.endpoints.join(),
+        ...(tls && {
+          cacert: tls.caFile,
+          clientCertFile: tls.certFile,
+          clientKeyFile: tls.keyFile,
+        }),
+        ...this.settings.gatewayFlags,
+      })
+      this.gateways.set(name, started)
+    }
+    return { endpoints: [await this.gateways.get(name)!], ...this.site.reach }
+  }
+
+  /** Gives the work a new etcd client of another application, which has all permissions. */
+  async asOtherApplication<T>(work: (etcd: EtcdClient) => Promise<T>): Promise<T> {
+    const first = this.#turn++ % this.endpoints.length
+    const endpoints = [...this.endpoints.slice(first), ...this.endpoints.slice(0, first)]
+    const etcd = new EtcdClient(
+      this.protocol === 'pbft'
+        ? await this.throughGateway('admin-gateway')
+        : { ...this.clientOptions, endpoints, ...(this.login.user && { user: ROOT }) },
+    )
+    return work(etcd).finally(() => etcd.close())
   }
 
   get homeOptions(): NodeOptions {
     const { home: name, protocol } = this
-    const { peer: listenPeer, dataDir } = this.site.seat(name)
+    const { listenPeer, dataDir } = this.site.seat(name)
     const clusterFile = this.file('cluster.json')
     const keys = { keyFile: this.file(`${name}.key`), clientKeyFile: this.file('app.key') }
     return {
       ...{ name, dataDir, listenPeer, peers: Object.fromEntries(this.#peersOf(name)) },
       ...(protocol === 'pbft' && { protocol, pbft: { clusterFile, ...keys } }),
       ...(this.#isHomeAdded && { clusterState: 'existing' }),
+      ...this.#tlsOf(name),
       ...this.settings.options,
     }
   }
@@ -162,11 +211,17 @@ export class Scene {
   }
 
   serve(name: string, flags: Flags = this.settings.flags ?? {}): void {
-    const { peer, client, dataDir } = this.site.seat(name)
-    const peers = this.#peersOf(name).map(([one, address]) => `${one}=http://${address}`)
+    const { listenPeer, client, dataDir } = this.site.seat(name)
+    const { tls } = this.#tlsOf(name)
+    const scheme = tls ? 'https' : 'http'
+    const peers = this.#peersOf(name).map(([one, address]) => `${one}=${scheme}://${address}`)
     this.site.serve(name, {
       ...{ name, dataDir, initialCluster: peers.join() },
-      ...{ listenPeerUrls: `http://${peer}`, listenClientUrls: `http://${client}` },
+      ...{ listenPeerUrls: `${scheme}://${listenPeer}`, listenClientUrls: `${scheme}://${client}` },
+      ...(tls && {
+        ...{ certFile: tls.certFile, keyFile: tls.keyFile, trustedCaFile: tls.caFile },
+        ...{ peerCertFile: tls.certFile, peerKeyFile: tls.keyFile, peerTrustedCaFile: tls.caFile },
+      }),
       ...(this.#isHomeAdded && name === this.home && { initialClusterState: 'existing' }),
       ...(this.protocol === 'pbft' && {
         protocol: 'pbft',
@@ -210,7 +265,10 @@ export class Scene {
 
   /** The manual's test of readiness for a client port. */
   async isReady(endpoint: string): Promise<boolean> {
-    const channel = (this.site.reach.dial ?? dialEndpoint)(endpoint)
+    const { tls } = this.#tlsOf('app')
+    const channel = tls
+      ? dialEndpoint(`https://${endpoint}`, { tls: clientTls(tls) })
+      : (this.site.reach.dial ?? dialEndpoint)(endpoint)
     const { status } = await channel
       .unary(health.check, { service: 'quorate.v1.Quorate' }, { timeoutMs: 1_000 })
       .finally(() => channel.close())
@@ -219,12 +277,28 @@ export class Scene {
 
   /** Closes it at the end of the cell. */
   own<T extends { close(): unknown }>(thing: T): T {
-    this.#atEnd.push(() => thing.close())
+    this.#owned.push(thing)
     return thing
   }
 
+  get owned(): readonly object[] {
+    return this.#owned
+  }
+
+  /** Closes what the scene owns, and drops its references to that and to the callbacks. */
   async close(): Promise<void> {
-    for (const end of this.#atEnd.toReversed()) await end()
+    for (const thing of this.#owned.splice(0).reverse()) await thing.close()
+    this.callbacks = this.#newCallbacks()
+  }
+
+  #newCallbacks() {
+    return { log: { ...SILENT }, onError: (error: Error) => void this.reported.push(error.message) }
+  }
+
+  #tlsOf(name: string): { readonly tls?: Record<'caFile' | 'certFile' | 'keyFile', string> } {
+    if (!this.hasTls) return {}
+    const [certFile, keyFile] = [this.file(`${name}.crt`), this.file(`${name}.tls.key`)]
+    return { tls: { caFile: this.file('ca.crt'), certFile, keyFile } }
   }
 
   #peersOf(name: string): [string, string][] {

@@ -1,6 +1,7 @@
 /** Whole nodes and the real clients in simulated time. Flags and options pass the product's own rules. */
 import { readFileSync } from 'node:fs'
 import { SILENT } from '../../../src/base/log.js'
+import type { Steps } from '../../../src/base/steps.js'
 import { toGatewayConfig } from '../../../src/cli/commands/gateway.js'
 import { toServeConfig } from '../../../src/cli/serve-config.js'
 import { resolveSettings } from '../../../src/cli/serve-directory.js'
@@ -9,30 +10,45 @@ import { KvMachine } from '../../../src/machine/kv/kv-machine.js'
 import { embed, startEmbeddedNode } from '../../../src/node/create-node.js'
 import { Gateway } from '../../../src/node/gateway/gateway.js'
 import { readKeys } from '../../../src/node/protocols/key-files.js'
+import { writeDirectoryFiles } from '../../../src/node/restore/data-dir.js'
+import { loadBackupState } from '../../../src/node/restore/restore.js'
 import { BUCKET_URL, SimBucket } from '../../../src/node-sim/archive/bucket.js'
 import { type Cluster, DATA_DIR } from '../../../src/node-sim/cluster.js'
 import { CLIENT_PORT, PEER_PORT } from '../../../src/node-sim/member.js'
+import type { SimProcess } from '../../../src/node-sim/runtime.js'
 import { simulated } from '../../unit/node-sim/simulated.js'
 import type { Site } from './site.js'
 
-const network = { latencyMs: 1, bytesPerMs: 100_000, bufferBytes: 256 * 1024, splitRate: 0 }
+const NETWORK = { latencyMs: 1, bytesPerMs: 100_000, bufferBytes: 256 * 1024, splitRate: 0 }
 /** Of the default size, filling them in memory would take most of the time of a cell. */
 const SEGMENTS = { segmentBytes: 64 * 1024 }
-const GATEWAY_DEFAULTS = { commandTimeout: 5_000, dialTimeout: 2_000, watchInterval: 100 }
+const GATEWAY_DEFAULTS = { dialTimeout: 2_000, watchInterval: 100 }
+/** The CPU time of one step of a query, in which the store visits 20 keys. */
+const QUERY_STEP_MS = 0.02
+const CHECKSUM_BYTES = 32
+/** The memory of a member in the Helm chart. */
+const MEMORY_BYTES = 1024 * 1024 * 1024
 
-export function onSimulatedSite(script: (site: Site) => Promise<void>): Promise<void> {
+export function onSimulatedSite(
+  script: (site: Site) => Promise<void>,
+  seed?: number,
+): Promise<void> {
   // The plan gives only the machines. Each node gets its settings when it starts.
-  const plan = { protocol: 'raft', members: 4, nameLength: 0, syncMs: 1, network } as const
-  return simulated(plan, (cluster) => script(siteOf(cluster)))
+  const plan = { protocol: 'raft', members: 4, nameLength: 0, syncMs: 1, network: NETWORK } as const
+  return simulated(plan, (cluster) => script(siteOf(cluster, seed !== undefined)), seed)
 }
 
-function siteOf(cluster: Cluster): Site {
+function siteOf(cluster: Cluster, isSeeded: boolean): Site {
   const { outside } = cluster.runtime
+  const { network } = cluster
+  const gateways = new Map<string, Gateway>()
   const bucket = new SimBucket(cluster.runtime)
   const members = cluster.members.splice(0)
   const member = (name: string) => members.find(({ label }) => label === name)!
   for (const one of members) one.archiveOf = (process) => bucket.of(process)
-  cluster.newMachine = () => new KvMachine()
+  // Seeded cases load the members, so they need realistic memory budgets and query times.
+  if (isSeeded) for (const one of members) one.memoryBytes = MEMORY_BYTES
+  cluster.newMachine = ({ process }) => (isSeeded ? timedStore(process!) : new KvMachine())
   /** A replica starts from the real file, but polls its simulated disk for changes. */
   const copyClusterFile = (name: string, path: unknown) => {
     if (typeof path === 'string') member(name).disk.replaceNow(path, readFileSync(path, 'utf8'))
@@ -41,8 +57,10 @@ function siteOf(cluster: Cluster): Site {
     isSimulated: true,
     archive: { url: BUCKET_URL, objects: bucket.of(outside) },
     reach: { dial: cluster.dialFrom('program') },
+    reachFrom: (machine) => ({ dial: cluster.dialFrom(machine) }),
     seat: (name) => ({
       peer: `${name}:${PEER_PORT}`,
+      listenPeer: `${name}:${PEER_PORT}`,
       client: `${name}:${CLIENT_PORT}`,
       dataDir: DATA_DIR,
     }),
@@ -63,15 +81,47 @@ function siteOf(cluster: Cluster): Site {
         options,
       )
     },
-    async gateway(flags) {
-      const listen = `gateway:${CLIENT_PORT}`
-      const config = toGatewayConfig({ ...GATEWAY_DEFAULTS, ...flags, listen, insecure: true })
-      return (await Gateway.start(config, SILENT, cluster.networkOf('gateway'))).endpoint
+    async gateway(name, flags) {
+      // A simulated port accepts connections to its machine's name, whatever its host is.
+      const listen = `127.0.0.1:${CLIENT_PORT}`
+      const commandTimeout = 1_000 * Number.parseInt(String(flags.commandTimeout ?? '5s'), 10)
+      const config = toGatewayConfig({ ...GATEWAY_DEFAULTS, ...flags, commandTimeout, listen })
+      gateways.set(name, await Gateway.start(config, SILENT, cluster.networkOf(name)))
+      return `${name}:${CLIENT_PORT}`
     },
+    stopGateway: (name) => gateways.get(name)!.close(),
     kill: async (name) => member(name).kill('process'),
     lose(name) {
       member(name).kill('power')
       return () => member(name).start()
+    },
+    wipe: (name) => member(name).disk.files.wipe(),
+    async backup(name) {
+      const chunks: Uint8Array[] = []
+      for await (const chunk of member(name).node!.data.backups.read(() => {})) chunks.push(chunk)
+      const bytes = Buffer.concat(chunks).subarray(0, -CHECKSUM_BYTES)
+      const read = (at: number, length: number) => bytes.subarray(at, at + length)
+      const backup = { file: { bytes: bytes.length, read }, isOfStore: true, close() {} }
+      return (target, bumpRevision) => {
+        const { disk } = member(target.owner.nodeId)
+        disk.process = outside
+        const state = loadBackupState(backup, target, { bumpRevision, warn() {} })
+        return writeDirectoryFiles(state, target, target.dataDir, disk, SEGMENTS.segmentBytes)
+      }
+    },
+    cut(name, { direction, links }) {
+      const peers = links === 'clients' ? [] : members.map(({ machine }) => machine)
+      const clients = links === 'peers' ? [] : cluster.clientMachines
+      const heals = [...peers, ...clients].map((other) =>
+        direction === 'in' ? network.cut(other, name) : network.cut(name, other),
+      )
+      return () => {
+        for (const heal of heals) heal()
+      }
+    },
+    dropConnections(name) {
+      for (const stream of network.streams)
+        if (stream.owner.machine === name && !stream.isConnecting) stream.drop()
     },
     metrics(endpoint) {
       const { node, process } = members.find((one) => one.endpoint === endpoint)!
@@ -83,4 +133,21 @@ function siteOf(cluster: Cluster): Site {
       )
     },
   }
+}
+
+/** Returns a store whose queries take simulated time. Otherwise no read would wait for another. */
+function timedStore(process: SimProcess): KvMachine {
+  process.slowdown = 1
+  return new (class extends KvMachine {
+    override queryInSteps(...query: Parameters<KvMachine['queryInSteps']>) {
+      const begun = super.queryInSteps(...query)
+      if (ArrayBuffer.isView(begun)) return begun
+      const next: Steps<Uint8Array>['next'] = begun.next.bind(begun)
+      begun.next = () => {
+        process.compute(QUERY_STEP_MS)
+        return next()
+      }
+      return begun
+    }
+  })()
 }

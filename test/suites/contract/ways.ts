@@ -1,6 +1,5 @@
 /** The ways into Quorate, each with its default options. A new one needs its row in cells.ts. */
 import { join } from 'node:path'
-import { SILENT } from '../../../src/base/log.js'
 import { LocalProcess } from '../../../src/cli/local/process.js'
 import { readHolder } from '../../../src/client/holder.js'
 import { Client, EtcdClient } from '../../../src/client/index.js'
@@ -19,12 +18,9 @@ import {
 import type { Scene, Way } from './scene.js'
 import { until } from './site.js'
 
-/** The promises cause problems, of which a program would print warnings. */
-const QUIET = { log: { ...SILENT } }
-const UNHEARD = { onError() {} }
-
 export const WAYS = {
   Client: {
+    api: 'Client',
     home: 'server',
     async open(scene) {
       const client = scene.own(new Client({ ...scene.clientOptions, ...scene.trustOf('app') }))
@@ -32,6 +28,7 @@ export const WAYS = {
     },
   },
   EtcdClient: {
+    api: 'EtcdClient',
     home: 'server',
     trustsServers: true,
     async open(scene) {
@@ -40,19 +37,24 @@ export const WAYS = {
     },
   },
   'remote tables': {
+    api: 'tables',
     home: 'server',
     async open(scene) {
-      const options = scene.protocol === 'pbft' ? await throughGateway(scene) : scene.clientOptions
-      const db = scene.own(openTables(options, LAYOUT, UNHEARD))
+      const options = scene.protocol === 'pbft' ? await scene.throughGateway() : scene.clientOptions
+      const db = scene.own(openTables(options, LAYOUT, { onError: scene.callbacks.onError }))
       return { ...tablesCalls(db), ...signsOfServer(scene) }
     },
   },
   createNode: {
+    api: 'EtcdClient',
     home: 'program',
     async open(scene) {
-      const node = scene.own(await scene.site.createNode({ ...scene.homeOptions, ...QUIET }))
+      const node = scene.own(
+        await scene.site.createNode({ ...scene.homeOptions, log: scene.callbacks.log }),
+      )
       return {
         ...callsOn(scene, node.client),
+        node,
         isReady: async () => node.status().ready === true,
         problems: async () => node.status().warnings ?? [],
         metrics: () => node.metrics(),
@@ -60,33 +62,38 @@ export const WAYS = {
     },
   },
   holder: {
+    api: 'tables',
     home: 'program',
     needsProcesses: true,
     open: async (scene) => tablesOnDirectory(scene),
   },
   'second process': {
+    api: 'tables',
     home: 'program',
     needsProcesses: true,
     open: (scene) => startHolder(scene).then(() => tablesOnDirectory(scene)),
   },
   command: {
+    api: 'command',
     home: 'program',
     needsProcesses: true,
     open: (scene) => startHolder(scene).then(() => commandOnDirectory(scene)),
   },
   'lone command': {
+    api: 'command',
     home: 'alone',
     needsProcesses: true,
     async open(scene) {
-      const db = openTables({ ...scene.homeOptions, ...QUIET }, LAYOUT)
+      const db = openTables({ ...scene.homeOptions, log: scene.callbacks.log }, LAYOUT)
       await db.write(({ rows }) => rows.set('first', '')).finally(() => db.close())
       return commandOnDirectory(scene)
     },
   },
   gateway: {
+    api: 'EtcdClient',
     home: 'server',
     async open(scene) {
-      const client = scene.own(new EtcdClient(await throughGateway(scene)))
+      const client = scene.own(new EtcdClient(await scene.throughGateway()))
       const signs = signsOfServer(scene)
       const isReady = async () => (await signs.isReady()) && (await client.get('probe')) === null
       return { ...callsOn(scene, client), ...signs, isReady }
@@ -94,18 +101,10 @@ export const WAYS = {
   },
 } as const satisfies Record<string, Way>
 
-/** Starts a gateway, and resolves with the options of its clients. */
-async function throughGateway(scene: Scene) {
-  const endpoint = await scene.site.gateway({
-    clusterFile: scene.file('cluster.json'),
-    signingKeyFile: scene.file('app.key'),
-    endpoints: scene.endpoints.join(),
-  })
-  return { ...scene.clientOptions, endpoints: [endpoint] }
-}
-
 function callsOn(scene: Scene, client: EtcdClient): Calls {
-  return etcdCalls(client, () => scene.own(openTables(client, LAYOUT, UNHEARD)))
+  return etcdCalls(client, () =>
+    scene.own(openTables(client, LAYOUT, { onError: scene.callbacks.onError })),
+  )
 }
 
 function signsOfServer(scene: Scene): Signs {
@@ -126,7 +125,11 @@ async function startHolder(scene: Scene): Promise<void> {
 }
 
 function tablesOnDirectory(scene: Scene): Program {
-  const db = scene.own(openTables({ ...scene.homeOptions, ...QUIET }, LAYOUT, UNHEARD))
+  const db = scene.own(
+    openTables({ ...scene.homeOptions, log: scene.callbacks.log }, LAYOUT, {
+      onError: scene.callbacks.onError,
+    }),
+  )
   // The test of readiness reports a failure.
   db.open().catch(() => {})
   return { ...onDirectory(scene, tablesCalls(db)), metrics: () => db.metrics() }

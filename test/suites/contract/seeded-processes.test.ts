@@ -1,0 +1,4 @@
+import { onRealSite } from './real-site.js'
+import { testSeededCases } from './seeded.js'
+
+testSeededCases(onRealSite, { isSimulated: false })
