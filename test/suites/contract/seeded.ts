@@ -10,7 +10,6 @@ import { afterAll, beforeAll, it } from 'vitest'
 import { pick, seededRandom } from '../../../src/base/random.js'
 import type { Case, SeededPromise } from './case.js'
 import { CELLS, type Cell } from './cells.js'
-import { EXPECTED_FAILURES } from './expected-failures.js'
 import { fleets } from './fleets.js'
 import { createPki } from './pki.js'
 import { procedures } from './procedures.js'
@@ -51,17 +50,14 @@ export function testSeededCases(onSite: OnSite, { isSimulated }: { isSimulated: 
   for (const cell of CELLS)
     for (const one of casesOf(cell, isSimulated)) {
       const title = `${nameOf(cell)}: ${one.name}`
-      it(title, { concurrent: !isSimulated, timeout: CASE_MS_MAX }, async ({ skip }) => {
+      it(title, { concurrent: !isSimulated, timeout: CASE_MS_MAX }, async () => {
         const file = isSimulated ? 'seeded-simulated' : 'seeded-processes'
         const variables = `FIRST_SEED=${FIRST_SEED}${RUNS_ALL ? ' QUORATE_TESTS=all' : ''}`
         const repeat = `To repeat: ${variables} npx vitest run --project contract ${file} -t '${title}'`
         const violations = await violationsOf(cell, one, seedOf(title)).catch((cause) => {
           throw new Error(`${cause}\n${repeat}`, { cause })
         })
-        const bugs = violations.map((violation) => knownBugOf(`${title}: ${violation}`))
-        const unexpected = violations.filter((_, at) => bugs[at] === undefined)
-        if (unexpected.length > 0) throw new Error([...unexpected, repeat].join('\n'))
-        skip(bugs.length > 0, `expected failure: ${[...new Set(bugs)].join(' ')}`)
+        if (violations.length > 0) throw new Error([...violations, repeat].join('\n'))
       })
     }
 }
@@ -82,8 +78,4 @@ function nameOf({ promise, way, protocol }: Cell): string {
 /** Each case has its own seed, so it behaves the same when it runs alone. */
 function seedOf(title: string): number {
   return createHash('sha256').update(`${FIRST_SEED} ${title}`).digest().readUInt32BE()
-}
-
-function knownBugOf(violation: string): string | undefined {
-  return EXPECTED_FAILURES.find(({ pattern }) => pattern.test(violation))?.bug
 }
