@@ -533,7 +533,7 @@ describe('gRPC frames', () => {
     ['30S', 30_000],
     ['2592000S', 1_728_000_000],
     ['99999999H', 1_728_000_000],
-    ['99999999u', 99_999],
+    ['99999999u', 99_999.999],
   ])('accepts a timeout of %s', async (timeout, ms) => {
     await open()
     const began = performance.now()
