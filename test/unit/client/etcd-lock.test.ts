@@ -114,9 +114,12 @@ it.each(['its own lease', 'a shared lease'])(
     }
     for (let i = 0; i < 10; i++) await work()
     await nextTurn()
-    collect()
-    // The engine may still refer to the last round's signals.
-    expect(listeners.slice(0, -2).filter((one) => one.deref() !== undefined)).toEqual([])
+    // The engine may still refer to the last round's signals, and briefly to any other.
+    const kept = () => {
+      collect()
+      return listeners.slice(0, -2).filter((one) => one.deref() !== undefined).length
+    }
+    await expect.poll(kept, { timeout: 10_000 }).toBe(0)
     expect(getEventListeners(lasting.signal, 'abort')).toEqual([])
   },
 )
