@@ -46,8 +46,9 @@ export function replicaEvents(node: Node): ReplicaEvents {
 }
 
 /**
- * The core's events that are logged in production. PBFT events that a single faulty replica can
- * trigger are omitted, because it could fill the disk with them. Contradictory messages are
+ * The core's events that are logged in production. PBFT events that a faulty replica can trigger
+ * with each message are omitted, because it could fill the disk with them. It can cause some of
+ * those below, but only with a view change or a failed state transfer. Contradictory messages are
  * reported by consensus/authentication/evidence.ts, which limits their number.
  */
 const LOGGED_NOTES: ReadonlySet<string> = new Set([
