@@ -11,10 +11,9 @@ import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { EXEC_ARGV, TUNABLES } from '../dist/cli/dev/child.js'
 import { LocalCluster } from '../dist/cli/local/cluster.js'
-import { connect } from '../dist/rpc/channel.js'
-import { etcdMaintenance } from '../dist/rpc/etcd-services.js'
 import { cpuOf } from './support/cpu.mjs'
 import { buildGoClient, runGoClient } from './support/go-client.mjs'
+import { leaderFirst } from './support/leader-first.mjs'
 import { median, report } from './support/report.mjs'
 
 const LOADS = {
@@ -69,22 +68,8 @@ const sum = (all, key) => all.reduce((total, one) => total + one[key], 0)
 /** Unlike the median it includes rare work, such as snapshots. */
 const meanUs = (all) => sum(all, 'cpuUs') / sum(all, 'done')
 
-/** A lone client uses the first endpoint, and a follower would cost it more. So the leader is first on each side. */
-async function leaderFirst(endpoints) {
-  for (const endpoint of endpoints) {
-    const channel = connect(endpoint)
-    const { leader, header } = await channel.unary(
-      etcdMaintenance.status,
-      {},
-      { timeoutMs: 10_000 },
-    )
-    channel.close()
-    if (leader === header.memberId) return [...new Set([endpoint, ...endpoints])]
-  }
-  return endpoints
-}
-
 async function measure({ endpoints: all, pids, tls }, load, seconds) {
+  // A lone client uses the first endpoint, and a follower would cost it more. So the leader is first on each side.
   const endpoints = tls === undefined ? await leaderFirst(all) : all
   const cpu = []
   const onWindow = () => cpu.push(cpuOf(pids))

@@ -14,6 +14,11 @@ export function cpuOf(pids) {
   return ticks * US_A_TICK
 }
 
+/** µs of user and system time of the main thread, whose id is that of the process. */
+export function mainThreadCpuOf(pid) {
+  return Number(readFileSync(`/proc/${pid}/task/${pid}/schedstat`, 'utf8').split(' ')[0]) / 1_000
+}
+
 /**
  * Returns a function that gives the µs of CPU that these processes and their descendants have used since. It is exact
  * also for short times, but misses a thread that has ended meanwhile.

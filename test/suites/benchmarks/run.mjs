@@ -38,10 +38,12 @@ const OTHERS = {
   elections: '1',
   figures: 'transport --trial',
   machine: '2 200 1',
+  'main-thread': '1 --seconds 1 --warm-up 0',
   maintenance: '--store empty --results RESULTS',
   overload:
     '--mbit 10 --rtt 2 --size small --via follower --load 0.5 --seconds 1 --results RESULTS',
   pairs: '.. pbft-1-1kb 1 0',
+  'pbft-burst': '20',
   'pbft-faults': '--seconds 1',
   profile: 'put 2 1',
   'range-stream': '20',
