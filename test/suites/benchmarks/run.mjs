@@ -38,6 +38,7 @@ const OTHERS = {
   elections: '1',
   figures: 'transport --trial',
   machine: '2 200 1',
+  'machine-watches': '10 1',
   'main-thread': '1 --seconds 1 --warm-up 0',
   maintenance: '--store empty --results RESULTS',
   overload:
