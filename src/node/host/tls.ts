@@ -110,7 +110,7 @@ function peersOf(tls: PeerTlsConfig, open: Open, log: Log) {
       { certificate: tls.certFile },
       'the certificate names no member, so it does not tell members apart',
     )
-  const { trustedCaFile, rules } = tls
+  const { trustedCaFile, crlFile, rules } = tls
   const peerPort: ServerTls = {
     ...port,
     objection: async (certificate, remoteAddress) =>
@@ -121,7 +121,8 @@ function peersOf(tls: PeerTlsConfig, open: Open, log: Log) {
         : await addressProblem(certificate, remoteAddress)),
   }
   const toPeers: ClientTls = {
-    credentials: open({ ...filesOf({ ...shownFiles(tls), trustedCaFile }), ...rules }),
+    // Check the list here too, or a leader would connect to a revoked member and send it the log.
+    credentials: open({ ...filesOf({ ...shownFiles(tls), trustedCaFile, crlFile }), ...rules }),
     skipVerify: tls.skipVerify,
     objection: (certificate) => nameProblem(tls, certificate),
   }

@@ -44,7 +44,9 @@ export function connectTls(host: string, way: Way, tls: ClientTls): TLSSocket {
     checkServerIdentity: (_, certificate) => {
       const error = checkServerIdentity(name, certificate)
       if (error !== undefined) return error
-      const why = objection?.(new X509Certificate(certificate.raw)) ?? null
+      const shown = new X509Certificate(certificate.raw)
+      if (credentials.isRevoked(shown)) return new Error('its certificate is revoked')
+      const why = objection?.(shown) ?? null
       return why === null ? undefined : new Error(why)
     },
   })

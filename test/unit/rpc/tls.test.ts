@@ -205,6 +205,17 @@ describe('a port with TLS', () => {
     expect(rejected.join()).toMatch(/CN=bad.*revoked.*CN=test.*not you/)
   })
 
+  it('is rejected by a caller whose list has its certificate', async () => {
+    const credentials = await credentialsOf()
+    const { port } = await serve({ credentials, clientAuth: true })
+    const listing = async (serial: string) => ({
+      credentials: await credentialsOf({}, { crl: { text: await ca.revoke([serial]) } }),
+    })
+    expect(await ask(port, await listing('7e'))).toBe('x')
+    const revoked = await listing(credentials.certificate!.serialNumber)
+    await expect(ask(port, revoked)).rejects.toThrow('its certificate is revoked')
+  })
+
   it('rejects a certificate whose issuer is revoked, also when the client resumes its session', async () => {
     const issuer = await ca.authorize('Issuer', '7f')
     const { cert, key } = await issuer.issue({ cn: 'alice' })
