@@ -28,6 +28,8 @@ const SIGNING = { name: 'ECDSA', hash: 'SHA-256' }
 const SERIAL_BYTES = 16
 /** The limit that X.520 sets. */
 const COMMON_NAME_CHARS_MAX = 64
+const CRL_NUMBER = '2.5.29.20'
+const DER_INTEGER = 0x02
 
 /** Certificate and private key of an authority, in PEM. */
 export interface Authority {
@@ -135,20 +137,27 @@ export async function certify(authority: Authority, request: CertificateRequest)
 }
 
 /**
- * Returns the certificate (PEM) with a new validity and, if given, other hosts. It keeps its key.
+ * Returns the certificate (PEM) with a new validity and, if given, other hosts or another key (PEM).
  */
-export function renew(
+export async function renew(
   authority: Authority,
   certificate: string,
-  change: { readonly hosts?: readonly string[]; readonly days?: number | undefined },
+  change: {
+    readonly hosts?: readonly string[]
+    readonly days?: number | undefined
+    readonly key?: string | undefined
+  },
 ): Promise<string> {
   const old = parse(certificate)
-  const { hosts, days } = change
+  const { hosts, days, key } = change
+  const publicKey = key === undefined ? old.publicKey : publicKeyOf(key)
+  const keyId = await x509.SubjectKeyIdentifierExtension.create(publicKey)
   const uris = old
     .getExtension(x509.SubjectAlternativeNameExtension)
     ?.names.items.filter(({ type }) => type === 'url')
   const extensions = old.extensions
     .filter((one) => !(one instanceof x509.AuthorityKeyIdentifierExtension))
+    .map((one) => (key !== undefined && one.type === keyId.type ? keyId : one))
     .map((one) =>
       hosts !== undefined && one instanceof x509.SubjectAlternativeNameExtension
         ? namesExtension(hosts, ...(uris ?? []).map(({ value }) => value))
@@ -156,10 +165,48 @@ export function renew(
     )
   return sign(authority, {
     subject: old.subjectName.toJSON(),
-    publicKey: old.publicKey,
+    publicKey,
     days,
     extensions,
   })
+}
+
+/**
+ * Returns a revocation list (PEM) of these serial numbers (hex). It expires with the authority's
+ * certificate, so that nobody has to sign it again on a schedule.
+ */
+export async function makeRevocationList(
+  authority: Authority,
+  serials: readonly string[],
+): Promise<string> {
+  const issuer = parse(authority.certificate)
+  const thisUpdate = new Date(Date.now() - BACKDATED_MS)
+  const list = await x509.X509CrlGenerator.create({
+    issuer: issuer.subjectName,
+    thisUpdate,
+    nextUpdate: issuer.notAfter,
+    signingKey: await signingKeyOf(authority.key),
+    signingAlgorithm: SIGNING,
+    extensions: [
+      await x509.AuthorityKeyIdentifierExtension.create(issuer.publicKey),
+      listNumberExtension(),
+    ],
+    entries: serials.map((serial) => ({
+      serialNumber: serial.length % 2 === 0 ? serial : `0${serial}`,
+      revocationDate: thisUpdate,
+      // Without a reason, the library writes an empty list of extensions, which RFC 5280 forbids.
+      reason: x509.X509CrlReason.privilegeWithdrawn,
+    })),
+  })
+  // The library's own label is "CRL", which OpenSSL and Go reject.
+  return `${x509.PemConverter.encode(list.rawData, 'X509 CRL').trimEnd()}\n`
+}
+
+/** RFC 5280 (5.2.3) requires an increasing number in each list. This one is the time in ms. */
+function listNumberExtension(): x509.Extension {
+  const integer = Buffer.from([DER_INTEGER, 6, 0, 0, 0, 0, 0, 0])
+  integer.writeUIntBE(Date.now(), 2, 6)
+  return new x509.Extension(CRL_NUMBER, false, integer)
 }
 
 interface Unsigned {

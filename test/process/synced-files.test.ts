@@ -153,6 +153,8 @@ describe.skipIf(lacks('directory syncs'))('nothing is left unsynced by', () => {
     await command(root, 'pki --nodes n1,n2,n3,n4 --protocol pbft --dir @pki')
     await command(root, 'pki add --clients alice --dir @pki')
     await command(root, 'pki renew n1 --dir @pki')
+    await command(root, 'pki revoke n1 --dir @pki')
+    await command(root, 'pki renew n1 --new-key --dir @pki')
     writeFileSync(join(root, 'bob.pub'), await command(root, 'keygen @bob.key'))
     await command(root, 'cluster-file add @pki/cluster.json --clients @bob.pub')
   })

@@ -101,6 +101,7 @@ export const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
     'quorate pki --nodes n1=10.0.0.1,n2=10.0.0.2,n3=10.0.0.3 --clients alice --dir pki',
     'quorate pki --nodes n1,n2,n3,n4 --protocol pbft --clients alice,bob --dir pki-pbft',
     'quorate pki renew --dir pki',
+    'quorate pki revoke alice --dir pki',
   ],
   bench: [
     'quorate bench --only stream --seconds 8',

@@ -92,12 +92,22 @@ function addPki(program: Command): void {
     .action(async (options) => (await import('../commands/pki-add.js')).addToPki(options))
   pki
     .command('renew')
-    .description('renew certificates, with the same keys')
+    .description('renew certificates, by default with the same keys')
     .argument('[names...]', 'certificates to renew; n1=10.0.0.9 also changes the host')
     .requiredOption('--dir <dir>', 'directory with ca.crt, ca.key and the certificates')
+    .option('--new-key', 'also replace the TLS keys')
     .addOption(days())
     .option('--json', 'print JSON')
     .action(async (names, options) => {
       await (await import('../commands/pki-renew.js')).renewPki(names, options)
+    })
+  pki
+    .command('revoke')
+    .description('add current and replaced certificates to the revocation list ca.crl')
+    .argument('<names...>', 'members or clients')
+    .requiredOption('--dir <dir>', 'directory with ca.crt, ca.key and the certificates')
+    .option('--json', 'print JSON')
+    .action(async (names, options) => {
+      await (await import('../commands/pki-revoke.js')).revokeInPki(names, options)
     })
 }

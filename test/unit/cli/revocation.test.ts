@@ -1,0 +1,133 @@
+/** `quorate pki revoke` and `quorate pki renew --new-key`. */
+import { createPrivateKey, X509Certificate } from 'node:crypto'
+import {
+  closeSync,
+  mkdirSync,
+  mkdtempSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { tryLock } from '../../../src/node/host/file-lock.js'
+import { readRevoked } from '../../../src/rpc/tls/pem.js'
+import { Authority } from '../../support/certificates.js'
+import { expectMode } from '../../support/facilities.js'
+import { runHere } from './run.js'
+
+let dir: string
+const at = (name: string) => join(dir, name)
+const read = (name: string) => readFileSync(at(name), 'utf8')
+const certificate = (name: string) => new X509Certificate(read(`${name}.crt`))
+const serial = (name: string) => certificate(name).serialNumber
+const listed = () => [...readRevoked({ file: at('ca.crl') })]
+const files = () => Object.fromEntries(readdirSync(dir).map((name) => [name, read(name)]))
+const hasItsKey = (name: string) =>
+  certificate(name).checkPrivateKey(createPrivateKey(read(`${name}.tls.key`)))
+const attempt = (words: string) => runHere(['pki', ...words.split(' '), '--dir', dir])
+
+async function pki(words: string): Promise<string> {
+  const ran = await attempt(words)
+  expect(ran).toMatchObject({ code: 0, stderr: '' })
+  return ran.stdout
+}
+
+beforeEach(async () => {
+  dir = mkdtempSync(join(tmpdir(), 'quorate-revocation-'))
+  await pki('--nodes n1=10.0.0.1,n2,n3,n4 --clients alice')
+})
+afterEach(() => rmSync(dir, { recursive: true }))
+
+describe('quorate pki revoke', () => {
+  it('lists the current certificate and all that it has replaced', async () => {
+    const serials = [serial('n1')]
+    for (const words of ['renew', 'renew n1 --new-key']) {
+      await pki(words)
+      serials.push(serial('n1'))
+    }
+    expect(JSON.parse(await pki('revoke n1 --json'))).toEqual({
+      file: at('ca.crl'),
+      revoked: [{ name: 'n1', serials }],
+    })
+    expect(listed()).toEqual(serials)
+  })
+
+  it('keeps earlier entries, also those of another tool, and can be repeated', async () => {
+    writeFileSync(at('ca.crl'), await (await Authority.make()).revoke(['0a01', '00ff']))
+    await pki('revoke alice')
+    for (const _ of [1, 2]) await pki('revoke n1,n2 n3')
+    expect(listed()).toEqual(['A01', 'FF', ...['alice', 'n1', 'n2', 'n3'].map(serial)])
+  })
+
+  it('says that PBFT signing keys remain valid', async () => {
+    expect(await pki('revoke n1')).toContain('signing keys remain valid')
+  })
+
+  it('does not write the list while another command does', async () => {
+    const lock = openSync(at('ca.crl.lock'), 'a+')
+    expect(tryLock(dir, lock, true)).toBe(true)
+    expect((await attempt('revoke n1')).stderr).toContain('another command is writing')
+    closeSync(lock)
+    await pki('revoke n2')
+    expect(listed()).toEqual([serial('n2')])
+  })
+
+  it.each([
+    ['n1 n9', {}, 'n9.crt cannot be read'],
+    ['ca', {}, 'ca is a CA'],
+    [',', {}, 'expected a member or client'],
+    ['n1', { 'n1.serials': 'zz' }, 'expected serial numbers in hex'],
+    ['n1', { 'ca.crl': '' }, 'expected a certificate revocation list'],
+  ])('rejects %s with %o, and changes nothing', async (names, given, message) => {
+    for (const [name, text] of Object.entries<string>(given)) writeFileSync(at(name), text)
+    const before = files()
+    const ran = await attempt(`revoke ${names}`)
+    expect(ran).toMatchObject({ code: 2, stderr: expect.stringContaining(message) })
+    rmSync(at('ca.crl.lock'), { force: true })
+    expect(files()).toEqual(before)
+  })
+})
+
+describe('quorate pki renew', () => {
+  it('with --new-key replaces only the TLS key, and keeps the names', async () => {
+    const [old, before] = [certificate('n1'), files()]
+    await pki('renew n1 --new-key')
+    expect(hasItsKey('n1')).toBe(true)
+    expectMode(at('n1.tls.key'), 0o600)
+    expect(certificate('n1').subjectAltName).toBe(old.subjectAltName)
+    const changed = Object.keys(files()).filter((name) => read(name) !== before[name])
+    expect(changed.sort()).toEqual(['n1.crt', 'n1.serials', 'n1.tls.key'])
+    expect((await attempt('renew ca --new-key')).stderr).toContain('ca is a CA')
+  })
+
+  it('renews a revoked certificate only by name and with a new key', async () => {
+    await pki('revoke n1')
+    const revoked = serial('n1')
+    for (const words of ['renew', 'renew --new-key'])
+      expect(await pki(words)).toContain('n1 is revoked')
+    expect(await attempt('renew n1')).toMatchObject({ code: 2 })
+    expect(serial('n1')).toBe(revoked)
+    await pki('renew n1 --new-key')
+    expect(listed()).not.toContain(serial('n1'))
+  })
+
+  it.each(['n1.serials', 'n1.tls.key', 'n1.crt'])(
+    'can be repeated after it has failed to write %s',
+    async (name) => {
+      const old = serial('n1')
+      mkdirSync(at(`${name}.tmp`))
+      const failed = await attempt('renew n1 --new-key').catch(() => ({ code: 1 }))
+      expect(failed.code).not.toBe(0)
+      expect(serial('n1')).toBe(old)
+      rmSync(at(`${name}.tmp`), { recursive: true })
+      await pki('renew n1 --new-key')
+      expect(hasItsKey('n1')).toBe(true)
+      await pki('revoke n1')
+      expect(listed()).toEqual([old, serial('n1')])
+    },
+  )
+})
