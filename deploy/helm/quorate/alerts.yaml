@@ -1,4 +1,4 @@
-# Alerts for Prometheus, for a scrape job named `quorate`. docs/something-is-wrong.md says what to do about each.
+# Alerts for Prometheus, for a job named `quorate-etcd` or `quorate`. docs/something-is-wrong.md explains each.
 groups:
   - name: quorate
     rules:
@@ -270,7 +270,7 @@ groups:
 
       # What only Prometheus can see: nodes that are gone, and trends.
       - alert: QuorateClusterDown
-        expr: absent(up{job="quorate"} == 1)
+        expr: absent(up{job=~"quorate(-etcd)?"} == 1)
         for: 2m
         labels: { severity: critical }
         annotations:
@@ -279,7 +279,7 @@ groups:
             All nodes are down, or Prometheus finds none. Start them; their logs say why they have ended. See
             docs/something-is-wrong.md#no-answer
       - alert: QuorateNodeDown
-        expr: up{job="quorate"} == 0
+        expr: up{job=~"quorate(-etcd)?"} == 0
         for: 3m
         labels: { severity: warning }
         annotations:

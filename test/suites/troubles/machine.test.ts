@@ -2,7 +2,7 @@ import { expect, it, onTestFinished } from 'vitest'
 import { SILENT } from '../../../src/base/log.js'
 import { defineMachine, stateMap } from '../../../src/define/index.js'
 import { createNode } from '../../../src/index.js'
-import { prepared, recovers, run, statusNames } from './signs.js'
+import { alertsNow, prepared, recovers, run, statusNames } from './signs.js'
 
 it('a defined machine whose advance throws', async () => {
   const cluster = await prepared({ nodes: 1 })
@@ -24,7 +24,9 @@ it('a defined machine whose advance throws', async () => {
   const sign = { what: /advance .* throws/, cause: /no such account/, next: /Repair the data/ }
   await statusNames(cluster, sign)
   expect(await run(cluster, 'status', '--check', 'critical')).toMatchObject({ code: 1 })
+  expect(await alertsNow(cluster)).toEqual(['QuorateMachineFailing'])
 
   for (const _ of [1, 2]) await flag(false)
   await recovers(cluster)
+  expect(await alertsNow(cluster)).toEqual([])
 })

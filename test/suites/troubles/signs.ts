@@ -87,8 +87,8 @@ export async function scrape(
 }
 
 /** `text`: null if the instance does not answer. */
-export function scrapeOf(instance: string, text: string | null): Scrape {
-  const target = `job="quorate",instance="${instance}"`
+export function scrapeOf(instance: string, text: string | null, job = 'quorate'): Scrape {
+  const target = `job="${job}",instance="${instance}"`
   const series = new Map<string, number>([[`up{${target}}`, text === null ? 0 : 1]])
   for (const [, name, labels, value] of (text ?? '').matchAll(
     /^((?:etcd|quorate)_\w+)(?:\{(.*)\})? (\S+)$/gm,
