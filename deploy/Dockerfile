@@ -1,5 +1,5 @@
 # docker build --tag quorate:0.9.0 --file deploy/Dockerfile .
-# Not tested with Docker; its steps were run by hand.
+# A test builds and runs this file with buildah, not with Docker.
 FROM node:24-slim AS build
 WORKDIR /quorate
 COPY . .

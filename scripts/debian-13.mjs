@@ -8,11 +8,16 @@ const KEYRING = '/usr/share/keyrings/debian-archive-keyring.gpg'
 const run = (program, args, cwd) =>
   execFileSync(program, args, { cwd, encoding: 'utf8', stdio: 'pipe' })
 
-/** Creates `folder` atomically from one `part` of the packages' files, such as `usr/bin`. */
-export function unpackDebian13(packages, part, folder) {
+export function debianMirror() {
   const targets = ['indextargets', '--format', '$(REPO_URI)', 'Label: Debian']
   const [mirror] = run('apt-get', targets).split('\n')
   if (mirror === '') throw new Error('apt knows no mirror of Debian; on Debian, run apt-get update')
+  return mirror
+}
+
+/** Creates `folder` atomically from one `part` of the packages' files, such as `usr/bin`. */
+export function unpackDebian13(packages, part, folder) {
+  const mirror = debianMirror()
   mkdirSync(dirname(folder), { recursive: true })
   const scratch = mkdtempSync(join(dirname(folder), 'apt-'))
   try {

@@ -1,5 +1,5 @@
 // `npm run test:deploy`: starts the nodes of deploy/compose.yaml without Docker, with the same environment, each at
-// its own address instead of its host name. The unit file runs under a real systemd.
+// its own address instead of its host name. The unit file runs under a real systemd, and buildah runs the image.
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -7,6 +7,7 @@ import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parse } from 'yaml'
 import { LocalProcess } from '../../../dist/cli/local/process.js'
+import { image } from './image.mjs'
 
 const MAIN = resolve('bin/quorate.js')
 const root = mkdtempSync(join(tmpdir(), 'quorate-deploy-'))
@@ -109,6 +110,7 @@ function systemd() {
 try {
   await compose().finally(() => Promise.all(processes.map((one) => one.stop('SIGKILL'))))
   systemd()
+  await image(join(root, 'image'), report)
 } finally {
   rmSync(root, { recursive: true, force: true })
 }
