@@ -103,7 +103,7 @@ export class SessionClient implements EtcdBackend {
   readonly #lanes: readonly Lane[]
   readonly #isStore: boolean
   readonly #unacknowledged = new Map<SessionState, Unacknowledged>()
-  #submitted = 0
+  #turn = 0
 
   constructor(node: ServedNode, options: SessionClientOptions = {}) {
     const { forward = false, requestSigner = null, sessions = 1 } = options
@@ -137,8 +137,9 @@ export class SessionClient implements EtcdBackend {
     sender?: Sender,
   ): Promise<CommandOutcome> {
     return new Promise((resolve) => {
-      const lane = this.#lanes[this.#submitted++ % this.#lanes.length] as Lane
-      const deadline = performance.now() + timeoutMs
+      const now = performance.now()
+      const lane = this.#nextLane(now)
+      const deadline = now + timeoutMs
       const submission = { lane, command, deadline, readOnly, sender, done: resolve }
       if (lane.inflight++ >= INFLIGHT_MAX)
         this.#end(submission, {
@@ -193,6 +194,17 @@ export class SessionClient implements EtcdBackend {
 
   query(query: Uint8Array, requester?: Requester): Uint8Array | Promise<Uint8Array> {
     return this.#node.requests.query(query, this.#requestSigner?.principal, requester)
+  }
+
+  /** Uses the sessions in turn. Opening one costs a commit, so an idle open one is used instead. */
+  #nextLane(now: number): Lane {
+    const lanes = this.#lanes
+    const idle = isOpen(lanes[this.#turn] as Lane, now)
+      ? -1
+      : lanes.findIndex((lane) => lane.inflight === 0 && isOpen(lane, now))
+    const index = idle < 0 ? this.#turn : idle
+    this.#turn = (index + 1) % lanes.length
+    return lanes[index] as Lane
   }
 
   #start(submission: Submission): void {
@@ -416,6 +428,10 @@ function isBlockedByLater({ endedBeyond }: SessionState, seq: number): boolean {
   let bytes = 0
   for (const [later, answerBytes] of endedBeyond) if (later > seq) bytes += answerBytes
   return bytes >= SESSION_CODEC.answerBytesMax
+}
+
+function isOpen({ session }: Lane, now: number): boolean {
+  return session !== null && !needsNewSession(session, now, SESSION_CODEC)
 }
 
 function msLeft(deadline: number): number {

@@ -134,3 +134,18 @@ it.each([
     expect(asked).toEqual([1, 1, 1])
   },
 )
+
+it('opens one session for consecutive commands, and more only for concurrent ones', async () => {
+  const machine = new SessionMachine(new KvMachine())
+  let index = 0
+  const submit: ServedParts['submit'] = (request, _, done) => {
+    const [bytes] = machine.applyEntry({ index: ++index, time: 0, requests: [request] })
+    setImmediate(() => done({ type: 'Answer', bytes: bytes! }))
+  }
+  const client = new SessionClient(nodeOf({ submit }), { forward: true, sessions: 4 })
+  const send = () => client.submit(new Uint8Array(0), 60_000)
+  for (let i = 0; i < 6; i++) await send()
+  expect([machine.sessionCount, index]).toEqual([1, 7])
+  await Promise.all([send(), send(), send(), send()])
+  expect(machine.sessionCount).toBe(4)
+})
