@@ -27,11 +27,14 @@ import { quorate } from '../rpc/services.js'
 import { Code, NOT_EXECUTED, RpcError, TIMED_OUT, VerbatimError } from '../rpc/status.js'
 import { type CallContext, type Route, type UnaryHandler, unary } from '../rpc/types.js'
 import { invalid } from './errors.js'
+import { noLeader } from './etcd/streams.js'
 
 export interface TypedParts {
   readonly commandBytesMax: number
   /** Throws RpcError if the command has to be sent elsewhere. */
   readonly admit?: UnaryHandler<SubmitCommandRequest, unknown>
+  /** Returns the rejection that names the leader, or null unless another node is known to lead. */
+  readonly redirect?: () => RpcError | null
   /** Runs a `raw` command on a custom state machine. Absent for the key-value store. */
   readonly runRaw?: UnaryHandler<Uint8Array, Uint8Array>
 }
@@ -88,18 +91,36 @@ export function withTypedCommands(routes: readonly Route[], parts: TypedParts): 
 }
 
 async function run(
-  { routes, commandBytesMax, admit, runRaw }: TypedParts & { readonly routes: readonly Route[] },
+  parts: TypedParts & { readonly routes: readonly Route[] },
   request: SubmitCommandRequest,
   context: CallContext,
 ): Promise<SubmitCommandResponse> {
+  const { routes, commandBytesMax, admit, redirect, runRaw } = parts
   const command = commandOf(request)
   if (command.length > commandBytesMax)
     throw invalid(
       `request is too large: the command has ${command.length} bytes, and the limit is ${commandBytesMax}`,
     )
   await admit?.(request, context)
-  const result = await (runRaw?.(command, context) ?? callEtcd(routes, command, context))
-  return { answer: EMPTY, ...resultOf(request, result) }
+  try {
+    const result = await (runRaw?.(command, context) ?? callEtcd(routes, command, context))
+    return { answer: EMPTY, ...resultOf(request, result) }
+  } catch (error) {
+    // This node may have lost its leadership while the command waited.
+    throw (mayRedirect(request, error) ? redirect?.() : null) ?? error
+  }
+}
+
+/**
+ * Whether a command has failed for lack of a leader, and certainly has no effect. A redirect
+ * invites the caller to send it again, so a write with an unknown outcome must not get one.
+ */
+function mayRedirect({ get }: SubmitCommandRequest, error: unknown): boolean {
+  if (!(error instanceof RpcError)) return false
+  const { code, message, trailers } = error
+  if (message === TIMED_OUT) return get !== undefined || trailers[NOT_EXECUTED] !== undefined
+  const lacksLeader = code === Code.FAILED_PRECONDITION || message === noLeader().message
+  return lacksLeader && trailers[NOT_EXECUTED] !== undefined
 }
 
 /** Builds the command in a new buffer, so that the log does not retain a connection's buffer. */

@@ -233,6 +233,14 @@ type Failure = Exclude<CommandOutcome, { type: 'Result' }>
 
 function failed(node: Node, outcome: Failure, isRead: boolean): Error {
   const keepsKind = outcome.type === 'Indeterminate' ? !isRead : !node.replica.hasStopped
+  const { leader, leads } = node.replica
+  const isNameless = outcome.type === 'NotLeader' && outcome.leader === null
+  // Name a leader that was elected too late for this call. The kind still says to retry here.
+  if (isNameless && keepsKind && node.protocol.electsLeader && leader !== null && !leads)
+    return withFailure(
+      node,
+      errorOf({ ...outcome, leader: node.members.nameOf(leader) }, 'NoLeader'),
+    )
   return withFailure(node, errorOf(outcome, keepsKind ? undefined : unavailableKind(node)))
 }
 

@@ -24,6 +24,8 @@ export function typedCommandPartsOf(node: Node, gate: AdmissionParts): TypedPart
       gate.identity?.userOf(context)
       if (node.protocol.electsLeader) requireLeader(node)
     }),
+    redirect: () =>
+      node.protocol.electsLeader && node.replica.leader !== null ? notLeaderError(node) : null,
     ...(node.replica.kv === null && { runRaw: (raw, context) => runRaw(node, raw, context) }),
   }
 }
@@ -43,17 +45,22 @@ function requireAble(node: Node, { raw }: SubmitCommandRequest): void {
   if (!hasKey) throw new RpcError(Code.UNIMPLEMENTED, NO_KEY)
 }
 
-function requireLeader({ replica: { leader, leads }, members }: Node): void {
-  if (leads) return
+function requireLeader(node: Node): void {
+  const error = notLeaderError(node)
+  if (error !== null) throw error
+}
+
+function notLeaderError({ replica: { leader, leads }, members }: Node): RpcError | null {
+  if (leads) return null
   const endpoint = leader === null ? '' : members.clientEndpointOf(leader)
   // If the leader has no client port, a redirect is useless, so let this node forward the command.
-  if (leader !== null && endpoint === '') return
+  if (leader !== null && endpoint === '') return null
   const { code, message, trailers } = toRpcError({ type: 'NotLeader', leader }, () => endpoint)
   const hint =
     leader === null
       ? 'this node knows no leader; try again, or try another node'
       : `the leader is ${members.nameOf(leader)} at ${endpoint}`
-  throw new RpcError(code, `${message}: ${hint}`, trailers)
+  return new RpcError(code, `${message}: ${hint}`, trailers)
 }
 
 async function runRaw(node: Node, command: Uint8Array, context: CallContext): Promise<Uint8Array> {
