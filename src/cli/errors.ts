@@ -72,6 +72,7 @@ export function exitCodeOf(error: unknown): number {
   if (isClientError(error)) {
     if (LOGIN_FAILED.test(error.message)) return EXIT.notPermitted
     if (NOT_SERVED.test(error.message)) return EXIT.usage
+    if (error.kind === 'Unavailable' && NO_LEADER.test(error.message)) return EXIT.unavailable
     return error.code === DEADLINE_EXCEEDED ? EXIT.unknown : CLIENT_EXIT[error.kind]
   }
   if (typeof error === 'object' && error !== null && 'exitCode' in error) {
@@ -93,6 +94,8 @@ const NAME_CLIENT_PORT =
   'check --endpoints: this is a peer port, or the node runs an earlier release'
 /** Matches errors of a node that has not joined its cluster. They may quote its peers' errors. */
 const NOT_JOINED = /waiting to join|waits at an address|data directory of \S+ is a copy/
+/** Matches the reason of a node that runs, but has no quorum. */
+const NO_LEADER = /no leader/
 
 function nextOf(kind: ClientErrorKind, message: string): string {
   if (WITHOUT_USER.test(message)) return NAME_USER
@@ -111,6 +114,7 @@ export function unreachableAdvice(reasons: string): string {
   if (/replicas agreed/.test(reasons))
     return 'check with quorate status how many replicas respond, and try again'
   if (LOGIN_FAILED.test(reasons)) return 'check --user and its password'
+  if (NO_LEADER.test(reasons)) return CLIENT_NEXT.NoLeader
   // Suggest `quorate dev`: port 2399 is in the default endpoints, and only `dev` listens on it.
   if (/127\.0\.0\.1:2399: connection refused/.test(reasons))
     return 'is the cluster running? start one with quorate dev, or set --endpoints'

@@ -31,6 +31,7 @@ import { LeaderProbe } from './leader-probe.js'
 import { UNRESPONSIVE_REASON } from './liveness.js'
 import { NO_ANSWER_YET, OPEN_ATTEMPTS_MAX, OpenAttempt } from './open-attempt.js'
 import { HINTED_ENDPOINTS_MAX, type Settings } from './options.js'
+import { Rejections } from './rejections.js'
 import { now, Runner } from './runner.js'
 import { SESSION_CODEC } from './sessions.js'
 import type { Verdict } from './verdict.js'
@@ -48,6 +49,8 @@ interface PendingCall {
   readonly reject: (error: ClientError) => void
   /** The last attempt's failure, if there was one. */
   last: Verdict | null
+  /** Created at the first failure, because most calls have none. */
+  rejections: Rejections<Verdict> | null
   /** Number of attempts that may have been executed: those pending or with an unknown outcome. */
   unknown: number
   /** The error for the caller, set once it is certain that the operation was not executed. */
@@ -75,6 +78,8 @@ export class Engine {
   /** For each endpoint with overdue commands, the probe that checks whether it still leads. */
   #probes = new Map<NodeId, LeaderProbe>()
   #opening: Verdict | null = null
+  /** The rejections of the attempts to open the next session. */
+  #openingRejections = new Rejections<Verdict>()
   #lastId = OPENING
   #closed = false
 
@@ -130,7 +135,15 @@ export class Engine {
         reject(new ClientError('Closed', 'the client is closed'))
         return
       }
-      this.#calls.set(id, { resolve, reject, last: null, unknown: 0, refusal: null, open: [] })
+      this.#calls.set(id, {
+        resolve,
+        reject,
+        last: null,
+        rejections: null,
+        unknown: 0,
+        refusal: null,
+        open: [],
+      })
       this.#runner.startClock()
       const deadline = now() + timeoutMs
       if (kind === 'query') this.#runner.feed({ type: 'Query', id, query: payload, deadline })
@@ -327,6 +340,7 @@ export class Engine {
     if (verdict.type === 'Unreachable') this.#unreachable.set(from, verdict.reason)
     else this.#unreachable.delete(from)
     const call = this.#calls.get(id)
+    this.#noteRejection(from, id, verdict)
     if (id === OPENING) this.#opening = verdict
     else if (call !== undefined && verdict.type !== 'Indeterminate')
       call.unknown = Math.max(0, call.unknown - 1)
@@ -336,6 +350,20 @@ export class Engine {
       this.#runner.feed({ type: 'Reply', attempt, id, outcome: verdict })
     }
     if (this.#settings.failFast && verdict.type === 'Unreachable') this.#failFast()
+  }
+
+  #noteRejection(from: NodeId, id: number, verdict: Verdict): void {
+    if (verdict.type === 'Answer') {
+      if (id === OPENING) this.#openingRejections = new Rejections()
+      return
+    }
+    if (ranOut(verdict)) return
+    const rejection = saysWhy(verdict) ? verdict : null
+    const call = this.#calls.get(id)
+    if (id === OPENING) this.#openingRejections.note(from, rejection)
+    if (call === undefined) return
+    call.rejections ??= new Rejections()
+    call.rejections.note(from, rejection)
   }
 
   /**
@@ -385,7 +413,15 @@ export class Engine {
     if (call.refusal !== null) call.reject(call.refusal)
     else if (outcome.type === 'Answer') call.resolve(outcome.bytes)
     else if (outcome.type === 'Indeterminate') call.reject(indeterminate(outcome.reason, call.last))
-    else call.reject(failed(outcome.reason, call.last ?? this.#opening))
+    else call.reject(failed(outcome.reason, this.#causeOf(call)))
+  }
+
+  /** Returns the verdict that best explains why a call was not executed. */
+  #causeOf(call: PendingCall): Verdict | null {
+    const last = call.last ?? this.#opening
+    if (last === null || (last.type !== 'Unreachable' && !ranOut(last))) return last
+    const rejections = call.last === null ? this.#openingRejections : call.rejections
+    return rejections?.newest ?? last
   }
 }
 

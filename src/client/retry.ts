@@ -10,6 +10,7 @@ import { displayEndpoint } from './endpoints.js'
 import { asReadError, ClientError } from './errors.js'
 import { UNRESPONSIVE_REASON } from './liveness.js'
 import { NO_ANSWER_YET, OPEN_ATTEMPTS_MAX, OpenAttempt } from './open-attempt.js'
+import { Rejections } from './rejections.js'
 import { verdictOfError } from './verdict.js'
 
 /** The pause after all endpoints were tried. It grows with each round, up to PAUSE_MS_MAX. */
@@ -78,6 +79,8 @@ class Request<T> {
   #timer: NodeJS.Timeout | undefined
   #failures = 0
   #rejection: ClientError | null = null
+  /** Created at the first failure, because most requests have none. */
+  #rejections: Rejections<ClientError> | null = null
   /** The error of an attempt that may have executed. It takes precedence over rejections. */
   #unknown: ClientError | null = null
 
@@ -164,7 +167,7 @@ class Request<T> {
         },
         (thrown) => {
           leave()
-          if (!sent.isCancelled) this.#onFailure(attempt.failureOf(thrown))
+          if (!sent.isCancelled) this.#onFailure(sent.endpoint, attempt.failureOf(thrown))
         },
       )
       .catch((error) => this.#fail(error))
@@ -187,6 +190,7 @@ class Request<T> {
     this.#end()
     const text = `${displayEndpoint(sent.endpoint)}: ${UNRESPONSIVE_REASON}`
     this.#onFailure(
+      sent.endpoint,
       sent.hasBegun
         ? { type: 'Unknown', error: new ClientError('Indeterminate', text) }
         : { type: 'NotExecuted', error: new ClientError('Unavailable', text) },
@@ -202,7 +206,7 @@ class Request<T> {
     this.ask(performance.now() >= this.#endsAt)
   }
 
-  #onFailure({ type, error }: Failure): void {
+  #onFailure(endpoint: string, { type, error }: Failure): void {
     const { repeat, round = Number.POSITIVE_INFINITY, stopped } = this.#retries
     if (!mayRepeat(repeat, type)) {
       // The call may have had an effect if another attempt may have executed. For example, a
@@ -213,7 +217,12 @@ class Request<T> {
       )
     }
     if (type === 'Unknown') this.#unknown = error
-    else this.#rejection = error
+    else {
+      this.#rejections ??= new Rejections()
+      const isRejection = error.kind === 'NoLeader' || error.kind === 'Overloaded'
+      this.#rejections.note(endpoint, isRejection ? error : null)
+      this.#rejection = this.#rejections.newest ?? error
+    }
     const n = ++this.#failures
     const pauseMs = n % round === 0 ? backoffMs(PAUSE_MS_MIN, PAUSE_MS_MAX, n / round - 1) : 0
     const isShed = repeat === 'write' && error.kind === 'Overloaded'

@@ -397,12 +397,19 @@ export class PbftEngine {
     else call.reject(this.#errorOf(outcome))
   }
 
+  /** Says how many replicas a request needs. A missing quorum and missing replies look the same. */
+  #needed(): string {
+    const count = this.#cluster?.core.replicas.length
+    if (count === undefined) return ''
+    return `: ${quorum(count)} of ${count} must order a request, and ${this.#faultyMax + 1} must reply`
+  }
+
   #errorOf(outcome: Exclude<ClientOutcome, { type: 'Answer' }>): ClientError {
     const { type, reason } = outcome
     if (reason === SESSION_EXPIRED) return new ClientError('Indeterminate', reason)
     if (reason === QUEUE_FULL) return new ClientError('Overloaded', reason)
     const unreachable = [...this.#unreachable].map(([node, why]) => `${node}: ${why}`)
-    const why = this.#whyTooFew() ?? `${reason} before ${this.#faultyMax + 1} replicas agreed`
+    const why = this.#whyTooFew() ?? `${reason} before enough replicas agreed${this.#needed()}`
     const text = unreachable.length === 0 ? why : `${why} (${unreachable.join('; ')})`
     return new ClientError(type === 'Failed' ? 'Unavailable' : 'Indeterminate', text)
   }

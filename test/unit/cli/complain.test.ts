@@ -51,3 +51,12 @@ it.each([
     expect(exitCodeOf(new ClientError(kind, message, code))).toBe(6)
   },
 )
+
+it.each([
+  ['Unavailable', 3, /whether a majority/],
+  ['Indeterminate', 4, /outcome unknown/],
+] as const)('%s after a rejection for lack of a leader exits with %i', (kind, code, next) => {
+  const error = new ClientError(kind, 'Deadline exceeded; before that: etcdserver: no leader', 4)
+  expect(exitCodeOf(error)).toBe(code)
+  expect(lineOf(error)).toMatch(next)
+})

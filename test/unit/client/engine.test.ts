@@ -174,3 +174,28 @@ it('a leadership transfer without an answer is not reported as an unknown leader
   await expect(client.transferLeadership('n2')).rejects.toMatchObject(unanswered)
   client.close()
 })
+
+it.each([
+  ['command', 'a survivor', 'NoLeader'],
+  ['query', 'a survivor', 'NoLeader'],
+  ['command', 'a node that fails too', 'Unavailable'],
+  ['query', 'a node that fails too', 'Unavailable'],
+] as const)('a %s that %s rejects fails as %s', async (type, node, kind) => {
+  // The first node rejects the call. The last attempt before the deadline gets no connection.
+  const refused = { type: 'Unreachable', reason: 'connection refused' } as const
+  const verdicts: Verdict[] = [{ type: 'NotLeader', leader: null }, refused]
+  if (node !== 'a survivor') verdicts.push(refused)
+  const send = (_: string, __: unknown, ___: unknown, settle: (verdict: Verdict) => void) => {
+    const verdict = verdicts.shift()
+    if (verdict !== undefined) settle(verdict)
+  }
+  const channels = new Channels(() => expect.unreachable(), 1)
+  const attempts = { channels, command: send, query: send, timedOut() {} } as unknown as Attempts
+  const engine = new Engine(['a', 'b'], settingsOf({ endpoints: [] }), attempts)
+  const aborter = new AbortController()
+  const result = engine.run(type, new Uint8Array(1), 60_000, aborter.signal)
+  await expect.poll(() => verdicts.length).toBe(0)
+  aborter.abort()
+  await expect(result).rejects.toMatchObject({ kind })
+  engine.close()
+})

@@ -83,3 +83,23 @@ it('a read whose last attempt meets the deadline still names the refusal before 
     message: expect.stringMatching(/Deadline exceeded; before that: .*no leader/),
   })
 })
+
+it.each([
+  ['another member', 'n2', 'NoLeader'],
+  ['the same member', 'n1', 'Unavailable'],
+])('reports a lost quorum only while it holds: no connection to %s', async (_, second, kind) => {
+  const failures = [
+    ['n1', new RpcError(Code.UNAVAILABLE, 'etcdserver: no leader')],
+    [second, new RpcError(Code.UNAVAILABLE, 'connection refused', {}, 'unsent')],
+  ] as const
+  const attempts = failures.map(([endpoint, error]) => ({
+    endpoint,
+    send: () => Promise.reject(error),
+    failureOf: () => failureOf(error, endpoint),
+  }))
+  const retries = { repeat: 'write', timeoutMs: 60_000, attemptTimeoutMs: 60_000 } as const
+  await expect(runWithRetries(retries, () => attempts.shift() ?? null)).rejects.toMatchObject({
+    kind,
+    mayHaveEffect: false,
+  })
+})

@@ -1,0 +1,17 @@
+/**
+ * Remembers why nodes have rejected a call. A running node's reason, such as a lost quorum, explains
+ * the call's failure better than a later failure to connect to another node.
+ */
+export class Rejections<T> {
+  readonly #byEndpoint = new Map<string, T>()
+
+  /** Records a node's rejection. Null withdraws it, because the node has since failed otherwise. */
+  note(endpoint: string, rejection: T | null): void {
+    this.#byEndpoint.delete(endpoint)
+    if (rejection !== null) this.#byEndpoint.set(endpoint, rejection)
+  }
+
+  get newest(): T | null {
+    return [...this.#byEndpoint.values()].at(-1) ?? null
+  }
+}
