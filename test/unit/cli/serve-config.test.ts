@@ -38,6 +38,16 @@ describe('the configuration of a node', () => {
     expect(warnings).toEqual([])
   })
 
+  it.each([
+    [{ initialCluster: 'default=http://127.0.0.1:2390' }, /:2380, .*:2390: set --listen-peer-urls/],
+    [{ initialAdvertisePeerUrls: 'http://10.0.0.1:2380' }, /10\.0\.0\.1:2380: set --listen-peer/],
+    [{ advertiseClientUrls: 'http://127.0.0.1:2389' }, /:2379, .*:2389: set --listen-client-urls/],
+    [{ initialCluster: 'default=http://localhost:2380' }, /^$/],
+    [{ initialCluster: 'default=http://proxy:1', listenPeerUrls: 'http://127.0.0.1:2380' }, /^$/],
+  ])('warns if it listens on a default address, and advertises another: %j', (flags, warning) => {
+    expect(fromFlags(flags).warnings.join()).toMatch(warning)
+  })
+
   it('reports the opened port if the client port is 0', () => {
     const urls = 'http://0.0.0.0:0'
     const { node } = fromFlags({
