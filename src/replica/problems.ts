@@ -118,6 +118,29 @@ export function mergeProblems(
   return [...merged.values()].sort(bySeverity)
 }
 
+/**
+ * Combines the problems that several members report about themselves, if the texts differ only in
+ * the member's name. The result is for people: programs get one problem for each member.
+ */
+export function combineAlike(problems: readonly SharedProblem[]): SharedProblem[] {
+  const groups = new Map<string | SharedProblem, [SharedProblem, ...SharedProblem[]]>()
+  for (const one of problems) {
+    const { kind, member, what, cause, next, seenBy } = one
+    const isOwn = seenBy.join() === member && what.startsWith(`${member} `)
+    const words = [kind, what, cause, next].join('\n').split(/([\s,;]|\.(?:\s|$))/)
+    const key = isOwn ? words.map((word) => (word === member ? '\0' : word)).join('') : one
+    const group = groups.get(key)
+    if (group === undefined) groups.set(key, [one])
+    else group.push(one)
+  }
+  return [...groups.values()].map(([first, ...rest]) => {
+    if (rest.length === 0) return first
+    const others = rest.map(({ member }) => member)
+    const what = `${first.what} (also ${others.join(', ')})`
+    return { ...first, what, seenBy: [first.member, ...others] }
+  })
+}
+
 /** Identifies a problem. The key is the same on every node for as long as the problem lasts. */
 export function keyOf({ kind, what }: Problem): string {
   return `${kind} ${what}`

@@ -2,7 +2,12 @@
 import colors from 'picocolors'
 import { voteResult } from '../../consensus/quorum.js'
 import type { Problem } from '../../gen/quorate/v1/quorate.js'
-import { mergeProblems, problemsIn, type SharedProblem } from '../../replica/problems.js'
+import {
+  combineAlike,
+  mergeProblems,
+  problemsIn,
+  type SharedProblem,
+} from '../../replica/problems.js'
 import {
   type EndpointStatus,
   leaderOf,
@@ -130,7 +135,7 @@ export function printProblems(problems: readonly SharedProblem[]): void {
   const { bold, red, yellow } = colors.createColors(stdout.isTTY === true && !env.NO_COLOR)
   const fitted = (text: string, indent: number): string =>
     wrapText(escapedFor(stdout, text), columnsOf(stdout), ' '.repeat(indent))
-  for (const { kind, severity, what, cause, next, seenBy } of problems) {
+  for (const { kind, severity, what, cause, next, seenBy } of combineAlike(problems)) {
     const [label, color] = severity === 'critical' ? ['CRITICAL', red] : ['WARNING', yellow]
     const details = [
       ['cause', cause],
