@@ -64,6 +64,7 @@ export class SessionMachine {
   #appliedIndex: Index = 0
   #time = 0
   #ordinal = 0
+  #executedHere = 0
   /** Bytes of the responses to reads in the current entry. */
   #readBytes = 0
   #commandBytes = 0
@@ -107,6 +108,11 @@ export class SessionMachine {
   /** Number of requests applied so far. */
   get ordinal(): number {
     return this.#ordinal
+  }
+
+  /** Like `ordinal`, but without the requests of restored snapshots. It is not replicated. */
+  get executedHere(): number {
+    return this.#executedHere
   }
 
   /** The cluster features enabled so far. The object is replaced only when they change. */
@@ -336,6 +342,7 @@ export class SessionMachine {
       return isEntryFull ? NO_ANSWER : this.#readWith(this.executeRead, request)
     }
     const ordinal = ++this.#ordinal
+    this.#executedHere++
     const time = this.#time
     const { seq, ackedThrough } = request
     if (request.enables === true) return this.#cluster.execute(request, voters)

@@ -6,10 +6,20 @@ const SAMPLE_MS = 2_000
 const SAMPLES_MAX = 300
 const TIMES_MAX = 256
 
+interface Progress {
+  /** The number of requests that this process has executed. */
+  readonly executed: number
+  /** The cluster's time in the last entry. */
+  readonly timeMs: number
+  /** False while the node replays its log or catches up after a start. */
+  readonly isCaughtUp: boolean
+}
+
 export class RecentActivity {
   readonly samples: Sample[] = []
   #times: number[] = []
   #last: { readonly at: number; readonly executed: number } | null = null
+  #wasCaughtUp = false
   #isTiming = false
   #agreed = { timeMs: 0, seenAt: 0 }
 
@@ -38,12 +48,12 @@ export class RecentActivity {
     return this.#agreed.timeMs + now - this.#agreed.seenAt
   }
 
-  /**
-   * Takes a sample if one is due. `now` is monotonic ms, `executed` is the total number of executed
-   * requests, and `timeMs` is the cluster's time in the last entry.
-   */
-  tick(now: number, { executed, timeMs }: { readonly executed: number; readonly timeMs: number }) {
+  /** Takes a sample if one is due. `now` is monotonic ms. */
+  tick(now: number, { executed, timeMs, isCaughtUp }: Progress): void {
     if (timeMs !== this.#agreed.timeMs) this.#agreed = { timeMs, seenAt: now }
+    // Do not count replayed requests, including those since the last tick of the replay.
+    if (!this.#wasCaughtUp && this.#last !== null) this.#last = { at: this.#last.at, executed }
+    this.#wasCaughtUp = isCaughtUp
     const last = this.#last
     if (last !== null && now - last.at < SAMPLE_MS) return
     this.#last = { at: now, executed }
@@ -52,8 +62,7 @@ export class RecentActivity {
     this.#times = []
     this.samples.push({
       atMs: Date.now(),
-      // Clamp at 0, because installing a snapshot may have lowered the count.
-      requestsPerSecond: Math.max(0, ((executed - last.executed) * 1_000) / (now - last.at)),
+      requestsPerSecond: ((executed - last.executed) * 1_000) / (now - last.at),
       medianMs: times[times.length >> 1] ?? null,
       slowestMs: times.at(-1) ?? null,
     })
