@@ -96,7 +96,7 @@ function newPlot(parent: HTMLElement, lines: readonly Line[], unit: string): uPl
     },
     axes: [
       { ...axis, incrs: [30, 60, 120, 300], values: (_, splits) => splits.map(ago) },
-      { ...axis, size: 62, values: (_, splits) => splits.map((one) => withUnit(one, unit)) },
+      { ...axis, size: 62, values: (_, splits) => withUnit(splits, unit) },
     ],
     series: [
       {},
@@ -128,15 +128,15 @@ function resolved(parent: HTMLElement, name: string): string {
   return color
 }
 
-function withUnit(number: number, unit: string): string {
-  return unit === ' ms' && number >= 1_000
-    ? `${formatNumber(number / 1_000)} s`
-    : formatNumber(number) + unit
+/** Labels an axis in one unit, which its largest value determines. */
+function withUnit(numbers: readonly number[], unit: string): string[] {
+  return unit === ' ms' && Math.max(...numbers) >= 1_000
+    ? numbers.map((number) => `${formatNumber(number / 1_000)} s`)
+    : numbers.map((number) => formatNumber(number) + unit)
 }
 
 function ago(seconds: number): string {
-  if (seconds === 0) return 'now'
-  return seconds % 60 === 0 ? `${seconds / 60} min` : `${seconds} s`
+  return seconds === 0 ? 'now' : `${seconds / 60} min`
 }
 
 export function formatNumber(number: number): string {

@@ -12,11 +12,11 @@ import { Leases } from './leases.js'
 import { Links } from './links.js'
 import { Login } from './login.js'
 import { Nodes } from './nodes.js'
-import { JobsSummary, Problems, Summary } from './summary.js'
+import { JobsSummary, Problems, Summary, WithCode } from './summary.js'
 import { Tables } from './tables.js'
 import { Trace } from './trace.js'
 import { type ClusterPollState, useCluster } from './use-cluster.js'
-import { assessHealth } from './verdict.js'
+import { assessHealth, isCutOff, nameOf } from './verdict.js'
 
 const PARTS = [
   { hash: '#cluster', title: 'Cluster', isOfKeys: false },
@@ -28,6 +28,8 @@ const PARTS = [
   { hash: '#incidents', title: 'Incidents', isOfKeys: false },
 ] as const
 type Part = (typeof PARTS)[number]['hash']
+/** The tabs that show the node's own copy of the data, which it serves even without a quorum. */
+const OWN_DATA_PARTS: readonly Part[] = ['#tables', '#keys', '#leases']
 
 export function Dashboard() {
   const seen = useCluster()
@@ -68,7 +70,8 @@ function Body({
 }) {
   const { cluster, samples, problem, needsLogin } = seen
   if (needsLogin) return <Login />
-  if (cluster === null) return <p role="status">{problem === '' ? 'Loading …' : problem}</p>
+  if (cluster === null)
+    return <p role="status">{problem === '' ? 'Loading …' : <WithCode text={problem} />}</p>
   if (cluster.place !== undefined)
     return (
       <>
@@ -99,6 +102,17 @@ function Body({
         </div>
       )}
       <FaultBanner cluster={cluster} />
+      {problem === '' && OWN_DATA_PARTS.includes(part) && isCutOff(cluster) && (
+        <div class="verdict bad" role="alert">
+          <p>
+            <strong>
+              This page's node, {nameOf(cluster, cluster.self)}, is cut off from the cluster.
+            </strong>{' '}
+            The data below may be stale.
+            <Others cluster={cluster} />
+          </p>
+        </div>
+      )}
       {part === '#cluster' && (
         <>
           <Problems problems={verdict.problems} />

@@ -18,7 +18,7 @@ export function Summary(props: { verdict: ClusterHealth; tables: readonly Tables
   const tone = props.verdict.tone === 'good' && findings.length > 0 ? 'warn' : props.verdict.tone
   return (
     <Line tone={tone}>
-      <strong>{title}.</strong> {text} <Findings findings={findings} />
+      <strong>{title}.</strong> <WithCode text={text} /> <Findings findings={findings} />
     </Line>
   )
 }
@@ -89,6 +89,12 @@ function Findings({ findings }: { findings: readonly Finding[] }) {
   )
 }
 
+/** Shows a node's message, in which backticks enclose a command. */
+export function WithCode({ text }: { text: string }) {
+  const parts = text.split(/`([^`]+)`/)
+  return <>{parts.map((part, i) => (i % 2 === 0 ? part : <code key={i}>{part}</code>))}</>
+}
+
 export function Problems({ problems }: { problems: readonly Problem[] }) {
   if (problems.length === 0) return null
   return (
@@ -98,7 +104,10 @@ export function Problems({ problems }: { problems: readonly Problem[] }) {
           <li key={text}>
             <Badge tone={tone}>{tone === 'bad' ? 'problem' : 'notice'}</Badge>
             <div>
-              <strong>{text}</strong> {cause} {advice}
+              <strong>
+                <WithCode text={text} />
+              </strong>{' '}
+              <WithCode text={cause === undefined ? advice : `${cause} ${advice}`} />
               {command !== undefined && <pre class="command">{command}</pre>}
             </div>
           </li>

@@ -1,6 +1,7 @@
 /** Derives the cluster's health from the nodes' reports: participants, quorum and problems. */
 import type { ClusterAnswer, NodeReport, NodeStatus } from '../../src/replica/dashboard-answers.js'
 import {
+  combineAlike,
   isProblemKind,
   mergeProblems,
   PROBLEM_KINDS,
@@ -82,7 +83,7 @@ export function assessHealth(cluster: ClusterAnswer): ClusterHealth {
     reported.some(({ kind, member }) => kind === 'peer-unreachable' && member === name)
   const unexplained = cluster.nodes.filter((node) => !isExplained(node))
   const ofNodes = [
-    ...reported.map(shown),
+    ...combineAlike(reported).map(shown),
     ...unexplained.flatMap((node) => silenceOf(node, cluster)),
   ]
   const own = cluster.nodes.find(({ id }) => id === cluster.self)?.status
@@ -234,6 +235,26 @@ function takesPart(
   // The replica has started a view change alone, while the others still follow the primary.
   const hasLeftAlone = pbft?.active === false && itsLeader !== ''
   if (hasRecentReport(node) && (hasLeftAlone || pbft?.mute === true)) return false
+  return reachesQuorum(node, voters, cluster, leader)
+}
+
+/** Whether the page's own node may miss writes. The page shows the data of that node. */
+export function isCutOff(cluster: ClusterAnswer): boolean {
+  const own = cluster.nodes.find(({ id }) => id === cluster.self)
+  if (own?.status?.formed !== true) return false
+  const { status } = own
+  if (problemsIn(status).some(({ kind }) => kind === 'no-quorum')) return true
+  // Check the links too, because a node reports a lost quorum only after some seconds.
+  const voters = cluster.nodes.filter(({ id }) => status.configuration?.voters.includes(id))
+  return voters.length > 0 && !reachesQuorum(own, voters, cluster, leaderOf(cluster))
+}
+
+function reachesQuorum(
+  node: NodeReport,
+  voters: readonly NodeReport[],
+  cluster: ClusterAnswer,
+  leader: { readonly id: string } | null,
+): boolean {
   const reaches = (other: NodeReport) =>
     other.id === node.id ||
     (isOpen(linkState(node, other.id)) &&

@@ -96,6 +96,24 @@ describe('the dashboard of three Raft nodes', () => {
     await page.close()
   })
 
+  it('warns of stale data at an isolated node, and formats the advice', async () => {
+    const { page, errors } = await open('#keys')
+    await page.getByText('Healthy.').waitFor()
+    const warning = page.getByText('The data below may be stale')
+    expect(await warning.count()).toBe(0)
+    await cluster.client.setPartition(cluster.endpoint('n1'), ['n2', 'n3'])
+    await warning.waitFor()
+    await page.getByRole('link', { name: 'Cluster', exact: true }).click()
+    await page.locator('.problems code', { hasText: 'quorate heal' }).first().waitFor()
+    expect(await page.locator('.problems').textContent()).not.toContain('`')
+    await page.getByRole('link', { name: 'Locks and leases' }).click()
+    await warning.waitFor()
+    await cluster.client.setPartition(cluster.endpoint('n1'), [])
+    await warning.waitFor({ state: 'detached' })
+    expect(errors).toEqual([])
+    await page.close()
+  })
+
   it('shows a killed node as down within two seconds', { tags: 'timed' }, async () => {
     const { page, errors } = await open('')
     await page.getByText('Healthy.').waitFor()

@@ -6,7 +6,7 @@ import type {
   NodeStatus,
 } from '../../../src/replica/dashboard-answers.js'
 import { problem } from '../../../src/replica/problems.js'
-import { assessHealth } from '../../../web/dashboard/verdict.js'
+import { assessHealth, isCutOff } from '../../../web/dashboard/verdict.js'
 
 interface Given {
   readonly down?: readonly string[]
@@ -169,4 +169,15 @@ describe('the verdict on a cluster', () => {
     )
     expect(assessHealth({ ...cluster, nodes }).problems[0]?.text).toContain('hold different data')
   })
+})
+
+it.each([
+  ['all links are up', THREE, {}, false],
+  ['another node is isolated', THREE, { cut: ['n3 n1', 'n3 n2'] }, false],
+  ['the others elect a leader', THREE, { down: ['n3'], leader: 'n3' }, false],
+  ['it is isolated', THREE, { cut: ['n1 n2', 'n1 n3'], leader: 'n2' }, true],
+  ['it is isolated, and still leads', THREE, { cut: ['n1 n2', 'n1 n3'] }, true],
+  ['it is an isolated replica', FOUR, { cut: ['n1 n2', 'n1 n3', 'n1 n4'], protocol: 'pbft' }, true],
+] as const)("tells whether the page's node is cut off if %s", (_, names, given, expected) => {
+  expect(isCutOff(clusterOf(names, given))).toBe(expected)
 })
