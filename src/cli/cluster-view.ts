@@ -64,7 +64,8 @@ export function reasonOf(one: Exclude<StatusResult, EndpointStatus>): string {
   if (problem?.kind === 'no-quorum') return 'runs, but a login needs a quorum'
   if (problem?.kind === 'overloaded') return 'runs, but its logins are queueing'
   if (problem !== undefined) return 'waits to join'
-  return error.startsWith(`${endpoint}: `) ? error.slice(endpoint.length + 2) : error
+  const prefix = [`${endpoint}: `, `${endpoint} `].find((one) => error.startsWith(one))
+  return error.slice(prefix?.length)
 }
 
 /** Returns the leader of the highest term that a node reports. */

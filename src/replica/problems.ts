@@ -125,9 +125,9 @@ export function mergeProblems(
 export function combineAlike(problems: readonly SharedProblem[]): SharedProblem[] {
   const groups = new Map<string | SharedProblem, [SharedProblem, ...SharedProblem[]]>()
   for (const one of problems) {
-    const { kind, member, what, cause, next, seenBy } = one
+    const { member, what, seenBy } = one
     const isOwn = seenBy.join() === member && what.startsWith(`${member} `)
-    const words = [kind, what, cause, next].join('\n').split(/([\s,;]|\.(?:\s|$))/)
+    const words = comparedText(one).split(/([\s,;]|\.(?:\s|$))/)
     const key = isOwn ? words.map((word) => (word === member ? '\0' : word)).join('') : one
     const group = groups.get(key)
     if (group === undefined) groups.set(key, [one])
@@ -139,6 +139,12 @@ export function combineAlike(problems: readonly SharedProblem[]): SharedProblem[
     const what = `${first.what} (also ${others.join(', ')})`
     return { ...first, what, seenBy: [first.member, ...others] }
   })
+}
+
+/** A lost quorum is compared by the missing voters, since each node sees them fail differently. */
+function comparedText({ kind, what, cause, next }: Problem): string {
+  const details = kind === 'no-quorum' ? [cause.replace(/: [^;]*/g, '')] : [cause, next]
+  return [kind, what, ...details].join('\n')
 }
 
 /** Identifies a problem. The key is the same on every node for as long as the problem lasts. */
