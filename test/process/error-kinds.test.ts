@@ -2,7 +2,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { Connections, readPbftTrust } from '../../src/client/index.js'
+import { Client, Connections, readPbftTrust } from '../../src/client/index.js'
 import { encodePut, encodeRange, putRequest, rangeRequest } from '../../src/client/kv.js'
 import {
   createNode,
@@ -70,8 +70,8 @@ it('without a quorum only a write may have had an effect, and the messages are p
   const [node, ...others] = nodes as [EmbeddedNode, ...EmbeddedNode[]]
   const put = encodePut(putRequest('k', 'v', {}))
   await node.submit(put, PATIENT)
-  // A write is not sent before its session is open, and the node takes four sessions in turn.
-  for (let i = 0; i < 4; i++) await node.client.put('k', 'v', PATIENT)
+  // A write is not sent before its session is open.
+  await node.client.put('k', 'v', PATIENT)
   const command = Promise.all(others.map((one) => one.close())).then(() =>
     errorOf(() => node.submit(put, BRIEF)),
   )
@@ -90,6 +90,21 @@ it('without a quorum only a write may have had an effect, and the messages are p
   const written = await errorOf(() => node.client.put('k', 'v', BRIEF))
   expect(written).toMatchObject({ kind: 'Indeterminate', mayHaveEffect: true })
   expect(written.message).toMatch(/^this node: /)
+})
+
+it('an isolated leader names the successor that it has heard of', { tags: 'slow' }, async () => {
+  const { start, peers } = await embedded(3)
+  const names = Object.keys(peers)
+  const options = { listenClient: '127.0.0.1:0', enableFaultInjection: true }
+  const nodes = await Promise.all(names.map((name) => start(name, options)))
+  const node = nodes[names.indexOf(await nodes[0]!.leaderKnown())]!
+  const endpoint = node.clientEndpoint!
+  const client = new Client({ endpoints: [endpoint] })
+  onTestFinished(() => client.close())
+  await client.setPartition(endpoint, names)
+  await expect
+    .poll(() => errorOf(() => node.submit(BYTES, BRIEF)), POLL)
+    .toMatchObject({ kind: 'NoLeader', mayHaveEffect: false, leader: expect.stringMatching(/^n/) })
 })
 
 it('a node without a leader says so, until it is closed', async () => {

@@ -120,7 +120,7 @@ describe.each([RAFT, PBFT])('over $protocol', (plan) => {
     simulated(plan, async (cluster) => {
       const { submit, leader, others } = await started(cluster)
       // Opens each of the node's sessions.
-      for (let i = 0; i < 4; i++) await submit(PUT)
+      await Promise.all([PUT, PUT, PUT, PUT].map((one) => submit(one)))
       for (const { machine } of others) cluster.network.cut(leader.machine, machine)
       const [written, read] = await Promise.all([refusal(submit(PUT)), refusal(submit(GET))])
       expect(written).toMatch(/^2 outcome unknown: no quorum/)
