@@ -8,12 +8,14 @@ import { createSecureContext, type SecureContextOptions, type SecureVersion } fr
 import { equalBytes } from '../../base/bytes.js'
 import { messageOf } from '../../base/error-code.js'
 import {
+  issuerOf,
   nameOf,
   type Pem,
   plainSerial,
+  type RevocationList,
   readCertificates,
   readPrivateKey,
-  readRevoked,
+  readRevocationLists,
   TlsError,
 } from './pem.js'
 
@@ -44,12 +46,19 @@ export interface CertificateValidity {
   readonly endsAt: Date
 }
 
+/** A certificate as Node passes it to `checkServerIdentity`. A root is its own issuer. */
+interface ChainedCertificate {
+  readonly raw: Buffer
+  readonly serialNumber: string
+  readonly issuerCertificate?: ChainedCertificate
+}
+
 interface Material {
   /** Our certificate, followed by its intermediate certificates. */
   readonly own: readonly X509Certificate[]
   readonly authorities: readonly X509Certificate[]
   readonly context: SecureContextOptions
-  readonly revoked: ReadonlySet<string>
+  readonly lists: readonly RevocationList[]
   readonly expiries: readonly CertificateValidity[]
 }
 
@@ -109,12 +118,27 @@ export class Credentials {
    * no issuers, but that is safe: no TLS session can be resumed after a file has changed.
    */
   isRevoked(certificate: X509Certificate): boolean {
-    const { revoked } = this.#current()
-    if (revoked.size === 0) return false
+    const { lists } = this.#current()
+    if (lists.length === 0) return false
+    const isListed = (serial: string): boolean => lists.some(({ serials }) => serials.has(serial))
     let shown: X509Certificate | undefined = certificate
-    while (shown !== undefined && !revoked.has(plainSerial(shown.serialNumber)))
+    while (shown !== undefined && !isListed(plainSerial(shown.serialNumber)))
       shown = shown.issuerCertificate
     return shown !== undefined
+  }
+
+  /**
+   * Whether a server's certificate or one of its intermediate authorities is revoked. Unlike etcd's
+   * check of clients, this compares the issuer too: the list may be from a separate CA for client
+   * certificates, which counts through the same serial numbers.
+   */
+  isServerRevoked(certificate: ChainedCertificate): boolean {
+    const { raw, serialNumber, issuerCertificate: next } = certificate
+    const isListed = this.#current().lists.some(
+      ({ issuer, serials }) => serials.has(plainSerial(serialNumber)) && issuer === issuerOf(raw),
+    )
+    if (isListed) return true
+    return next !== undefined && next.issuerCertificate !== next && this.isServerRevoked(next)
   }
 
   #current(): Material {
@@ -182,7 +206,7 @@ function materialOf(options: CredentialsOptions): Material {
     own,
     authorities,
     context,
-    revoked: crl === undefined ? new Set() : readRevoked(crl),
+    lists: crl === undefined ? [] : readRevocationLists(crl),
     expiries,
   }
 }

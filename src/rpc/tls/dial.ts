@@ -44,9 +44,8 @@ export function connectTls(host: string, way: Way, tls: ClientTls): TLSSocket {
     checkServerIdentity: (_, certificate) => {
       const error = checkServerIdentity(name, certificate)
       if (error !== undefined) return error
-      const shown = new X509Certificate(certificate.raw)
-      if (credentials.isRevoked(shown)) return new Error('its certificate is revoked')
-      const why = objection?.(shown) ?? null
+      if (credentials.isServerRevoked(certificate)) return new Error('its certificate is revoked')
+      const why = objection?.(new X509Certificate(certificate.raw)) ?? null
       return why === null ? undefined : new Error(why)
     },
   })

@@ -98,14 +98,28 @@ function derOf(block: string): Buffer {
   return Buffer.from(block.replace(/-----[^-]*-----/g, ''), 'base64')
 }
 
+export interface RevocationList {
+  /** The name of the authority, in the format of `issuerOf`. */
+  readonly issuer: string
+  readonly serials: ReadonlySet<string>
+}
+
 /** Returns the serial numbers in all revocation lists of a PEM or DER file. Throws TlsError. */
 export function readRevoked(pem: Pem): ReadonlySet<string> {
+  return new Set(readRevocationLists(pem).flatMap(({ serials }) => [...serials]))
+}
+
+/** Returns the revocation lists of a PEM or DER file. Throws TlsError. */
+export function readRevocationLists(pem: Pem): readonly RevocationList[] {
   const text = read(pem)
   const found = blocks(text, 'X509 CRL')
   const name = nameOf(pem, 'the revocation list')
   const lists = found.length === 0 ? [Buffer.from(text, 'latin1')] : found.map(derOf)
   try {
-    return new Set(lists.flatMap(serialsIn).map(plainSerial))
+    return lists.map((der) => ({
+      serials: new Set(serialsIn(der).map(plainSerial)),
+      issuer: issuerOf(der),
+    }))
   } catch (error) {
     throw new TlsError(`${name}: expected a certificate revocation list: ${reasonOf(error)}`)
   }
@@ -137,9 +151,7 @@ interface Element {
  * Error if the bytes are not a revocation list.
  */
 export function serialsIn(der: Buffer): string[] {
-  const [list] = elementsOf(der)
-  const [signed] = elementsOf(contentOf(list))
-  const fields = elementsOf(contentOf(signed))
+  const fields = signedFieldsOf(der)
   const skip = (...tags: number[]): void => {
     if (tags.includes(fields[0]?.tag ?? 0)) fields.shift()
   }
@@ -156,6 +168,26 @@ export function serialsIn(der: Buffer): string[] {
     if (serial?.tag !== INTEGER) throw new Error('an entry has no serial number')
     return serial.content.toString('hex')
   })
+}
+
+/**
+ * Returns the issuer of a certificate or revocation list in DER, for comparisons. It omits the string
+ * types, because tools choose different ones for the same name.
+ */
+export function issuerOf(der: Buffer): string {
+  // In both formats, the first sequence is the signature algorithm and the second the issuer.
+  const [, name] = signedFieldsOf(der).filter(({ tag }) => tag === SEQUENCE)
+  return elementsOf(contentOf(name))
+    .flatMap((part) => elementsOf(part.content))
+    .flatMap((attribute) => elementsOf(attribute.content))
+    .map(({ content }) => content.toString('hex'))
+    .join()
+}
+
+function signedFieldsOf(der: Buffer): Element[] {
+  const [whole] = elementsOf(der)
+  const [signed] = elementsOf(contentOf(whole))
+  return elementsOf(contentOf(signed))
 }
 
 function contentOf(element: Element | undefined): Buffer {

@@ -216,6 +216,35 @@ describe('a port with TLS', () => {
     await expect(ask(port, revoked)).rejects.toThrow('its certificate is revoked')
   })
 
+  it("is accepted by a caller whose list has its serial number from another CA, or its root's", async () => {
+    const credentials = await credentialsOf()
+    const { port } = await serve({ credentials, clientAuth: true })
+    const lists = [stranger.revoke([credentials.certificate!.serialNumber]), ca.revoke(['01'])]
+    for (const text of await Promise.all(lists))
+      expect(await ask(port, { credentials: await credentialsOf({}, { crl: { text } }) })).toBe('x')
+  })
+
+  it('is rejected by a caller whose list has its issuer', async () => {
+    const issuer = await ca.authorize('Issuer', '7f')
+    const { cert, key } = await issuer.issue()
+    const chain = { cert: { text: `${cert}\n${issuer.cert}` }, key: { text: key } }
+    const { port } = await serve({ credentials: await credentialsOf({}, chain), clientAuth: true })
+    const credentials = await credentialsOf({}, { crl: { text: await ca.revoke(['7f']) } })
+    await expect(ask(port, { credentials })).rejects.toThrow('its certificate is revoked')
+  })
+
+  it("is rejected by a caller whose list encodes the CA's name in another string type", async () => {
+    const credentials = await credentialsOf()
+    const { port } = await serve({ credentials, clientAuth: true })
+    const text = Buffer.from(await ca.revoke([credentials.certificate!.serialNumber]))
+    // Change the tag from PrintableString to UTF8String.
+    const tag = text.indexOf('Test CA') - 2
+    expect(text[tag]).toBe(0x13)
+    text[tag] = 0x0c
+    const caller = { credentials: await credentialsOf({}, { crl: { text } }) }
+    await expect(ask(port, caller)).rejects.toThrow('its certificate is revoked')
+  })
+
   it('rejects a certificate whose issuer is revoked, also when the client resumes its session', async () => {
     const issuer = await ca.authorize('Issuer', '7f')
     const { cert, key } = await issuer.issue({ cn: 'alice' })
