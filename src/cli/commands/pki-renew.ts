@@ -90,7 +90,7 @@ export async function renewPki(names: readonly string[], flags: RenewFlags): Pro
   for (const note of notes) print(note)
   print(
     newKey
-      ? `Copy each to its machine, with its new ${tlsKeyFileOf('NAME')}. An old key works until its certificates expire or are revoked.`
+      ? `Copy each to its machine, with its new ${tlsKeyFileOf('NAME')}. An old key works until its certificates expire.\nTo reject it sooner, run \`quorate pki revoke NAME\` first, and then this command again: revoke also covers the new certificate.`
       : 'Copy each to its machine, in place of the old one; the keys stay the same.',
   )
   if (!isLasting)
@@ -145,6 +145,8 @@ export function authorityIn(dir: string): Authority {
     throw usageError(`${file} is not a PEM private key without passphrase`)
   }
   if (!fits) throw usageError(`${file} is not the key of ${join(dir, CA_CERTIFICATE)}`)
+  if (certificate.publicKey.asymmetricKeyDetails?.namedCurve !== 'prime256v1')
+    throw usageError(`${file} is not an ECDSA P-256 key; use the tool that created this CA`)
   return { certificate: certificate.toString(), key }
 }
 

@@ -1,5 +1,6 @@
 /** `quorate pki revoke` and `quorate pki renew --new-key`. */
-import { createPrivateKey, X509Certificate } from 'node:crypto'
+import 'reflect-metadata'
+import { createPrivateKey, webcrypto, X509Certificate } from 'node:crypto'
 import {
   closeSync,
   mkdirSync,
@@ -12,6 +13,7 @@ import {
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import * as x509 from '@peculiar/x509'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { tryLock } from '../../../src/node/host/file-lock.js'
 import { readRevoked } from '../../../src/rpc/tls/pem.js'
@@ -63,6 +65,18 @@ describe('quorate pki revoke', () => {
     expect(listed()).toEqual(['A01', 'FF', ...['alice', 'n1', 'n2', 'n3'].map(serial)])
   })
 
+  it('names the cause if it cannot sign with the key of the CA', async () => {
+    const signingAlgorithm = { name: 'ECDSA', namedCurve: 'P-384', hash: 'SHA-384' }
+    const keys = await webcrypto.subtle.generateKey(signingAlgorithm, true, ['sign', 'verify'])
+    const wanted = { name: 'CN=ca', keys, signingAlgorithm }
+    const ca = await x509.X509CertificateGenerator.createSelfSigned(wanted, webcrypto as never)
+    const key = await webcrypto.subtle.exportKey('pkcs8', keys.privateKey)
+    writeFileSync(at('ca.crt'), ca.toString('pem'))
+    writeFileSync(at('ca.key'), x509.PemConverter.encode(key, 'PRIVATE KEY'))
+    for (const words of ['revoke n1', 'renew'])
+      expect((await attempt(words)).stderr).toContain('ca.key is not an ECDSA P-256 key')
+  })
+
   it('says that PBFT signing keys remain valid', async () => {
     expect(await pki('revoke n1')).toContain('signing keys remain valid')
   })
@@ -95,7 +109,7 @@ describe('quorate pki revoke', () => {
 describe('quorate pki renew', () => {
   it('with --new-key replaces only the TLS key, and keeps the names', async () => {
     const [old, before] = [certificate('n1'), files()]
-    await pki('renew n1 --new-key')
+    expect(await pki('renew n1 --new-key')).toContain('revoke also covers the new certificate')
     expect(hasItsKey('n1')).toBe(true)
     expectMode(at('n1.tls.key'), 0o600)
     expect(certificate('n1').subjectAltName).toBe(old.subjectAltName)
