@@ -47,6 +47,7 @@ async function callAsUser<Req, Res>(
   login: Login,
   { method, request, options }: Call<Req, Res>,
 ): Promise<Res> {
+  const began = performance.now()
   let callError: unknown
   const attempt = (loginOptions: CallOptions): Promise<Res> =>
     login.call(
@@ -71,7 +72,7 @@ async function callAsUser<Req, Res>(
     if (!isOfLogin(noLeader) || verdictOfError(noLeader).type !== 'NotLeader') throw noLeader
     if (isRetried(method.path, request)) throw noLeader
     // Nobody retries this call, so let its login wait for an election.
-    return await attempt(options).catch((error: unknown) => {
+    return await attempt(withTimeLeft(options, began)).catch((error: unknown) => {
       throw isOfLogin(error) && isTimeout(error) ? noLeader : error
     })
   }
@@ -85,6 +86,11 @@ function isRetried(path: string, request: unknown): boolean {
 
 function isTimeout({ code, message }: RpcError): boolean {
   return code === Code.DEADLINE_EXCEEDED || message === TIMED_OUT
+}
+
+function withTimeLeft(options: CallOptions, began: number): CallOptions {
+  if (options.timeoutMs === undefined) return options
+  return { ...options, timeoutMs: Math.max(1, options.timeoutMs - (performance.now() - began)) }
 }
 
 function withMetadata(options: CallOptions, added: Readonly<Record<string, string>>): CallOptions {

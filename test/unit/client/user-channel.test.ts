@@ -1,5 +1,5 @@
 /** A login at a node that has no leader. */
-import { expect, it } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { Login } from '../../../src/client/etcd/login.js'
 import { AUTHENTICATE } from '../../../src/client/etcd/methods.js'
 import { QUERY, SUBMIT_COMMAND } from '../../../src/client/methods.js'
@@ -50,4 +50,19 @@ it('reports the missing leader instead of its own timeout', async () => {
 it('does not hide the timeout of a call that was sent', async () => {
   const { channel } = leaderless({ token: 't' }, TIMEOUT)
   await expect(channel.unary(QUERY, STALE)).rejects.toBe(TIMEOUT)
+})
+
+it('gives the waiting login only the rest of the timeout', async () => {
+  vi.useFakeTimers({ toFake: ['performance'] })
+  onTestFinished(() => void vi.useRealTimers())
+  const timeouts: unknown[] = []
+  const unary = async (_: unknown, __: unknown, { timeoutMs }: CallOptions) => {
+    timeouts.push(timeoutMs)
+    vi.advanceTimersByTime(4_000)
+    throw noLeader()
+  }
+  const login = new Login({ name: 'root', password: 'secret' })
+  const channel = asUser({ endpoint: 'n1', unary } as unknown as Channel, login)
+  await expect(channel.unary(QUERY, STALE, { timeoutMs: 5_000 })).rejects.toThrow('no leader')
+  expect(timeouts).toEqual([5_000, 1_000])
 })
