@@ -460,7 +460,8 @@ export class Client {
           const leader = verdict.type === 'NotLeader' ? verdict.leader : null
           const isFollowed = leader !== null && mayFollowHint(this.endpoints, leader)
           if (isFollowed && tried.size <= this.endpoints.length) open = [leader, ...open]
-          return { type: AT_LEADER[verdict.type], error: errorOf(verdict, node) }
+          const error = errorOf(verdict, node)
+          return { type: AT_LEADER[verdict.type], error, isRedirect: leader !== null }
         },
       }
     }
@@ -616,9 +617,11 @@ function errorOf(verdict: Verdict, endpoint: string): ClientError {
     case 'Rejected':
       return verdict.error
     case 'NotLeader':
-      return verdict.reason === undefined
+      if (verdict.reason !== undefined)
+        return new ClientError('Unavailable', `${endpoint}: ${verdict.reason}`)
+      return verdict.leader === null
         ? new ClientError('NoLeader', `${endpoint} does not lead, and no leader is known`)
-        : new ClientError('Unavailable', `${endpoint}: ${verdict.reason}`)
+        : new ClientError('NoLeader', `${endpoint} does not lead: the leader is ${verdict.leader}`)
     case 'Overloaded':
       return new ClientError('Overloaded', verdict.reason)
     case 'Indeterminate':

@@ -78,8 +78,8 @@ export class Engine {
   /** For each endpoint with overdue commands, the probe that checks whether it still leads. */
   #probes = new Map<NodeId, LeaderProbe>()
   #opening: Verdict | null = null
-  /** The rejections of the attempts to open the next session. */
-  #openingRejections = new Rejections<Verdict>()
+  /** The rejections of the attempts to open the next session, each with the newest call's id. */
+  #openingRejections = new Rejections<{ readonly verdict: Verdict; readonly lastId: number }>()
   #lastId = OPENING
   #closed = false
 
@@ -360,7 +360,8 @@ export class Engine {
     if (ranOut(verdict)) return
     const rejection = saysWhy(verdict) ? verdict : null
     const call = this.#calls.get(id)
-    if (id === OPENING) this.#openingRejections.note(from, rejection)
+    if (id === OPENING)
+      this.#openingRejections.note(from, rejection && { verdict, lastId: this.#lastId })
     if (call === undefined) return
     call.rejections ??= new Rejections()
     call.rejections.note(from, rejection)
@@ -413,15 +414,17 @@ export class Engine {
     if (call.refusal !== null) call.reject(call.refusal)
     else if (outcome.type === 'Answer') call.resolve(outcome.bytes)
     else if (outcome.type === 'Indeterminate') call.reject(indeterminate(outcome.reason, call.last))
-    else call.reject(failed(outcome.reason, this.#causeOf(call)))
+    else call.reject(failed(outcome.reason, this.#causeOf(id, call)))
   }
 
   /** Returns the verdict that best explains why a call was not executed. */
-  #causeOf(call: PendingCall): Verdict | null {
+  #causeOf(id: number, call: PendingCall): Verdict | null {
     const last = call.last ?? this.#opening
     if (last === null || (last.type !== 'Unreachable' && !ranOut(last))) return last
-    const rejections = call.last === null ? this.#openingRejections : call.rejections
-    return rejections?.newest ?? last
+    if (call.last !== null) return call.rejections?.newest ?? last
+    // Ignore a rejection from before this call: its node may have been silent ever since.
+    const { newest } = this.#openingRejections
+    return newest !== null && newest.lastId >= id ? newest.verdict : last
   }
 }
 

@@ -1,3 +1,6 @@
+/** Beyond this many endpoints, the oldest rejection is dropped. Endpoints can come and go. */
+const ENDPOINTS_MAX = 64
+
 /**
  * Remembers why nodes have rejected a call. A running node's reason, such as a lost quorum, explains
  * the call's failure better than a later failure to connect to another node.
@@ -9,6 +12,8 @@ export class Rejections<T> {
   note(endpoint: string, rejection: T | null): void {
     this.#byEndpoint.delete(endpoint)
     if (rejection !== null) this.#byEndpoint.set(endpoint, rejection)
+    const [oldest = ''] = this.#byEndpoint.keys()
+    if (this.#byEndpoint.size > ENDPOINTS_MAX) this.#byEndpoint.delete(oldest)
   }
 
   get newest(): T | null {

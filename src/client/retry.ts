@@ -26,6 +26,8 @@ export interface Failure {
   readonly type: FailureType
   /** The error for the caller. Its kind says whether the request may have been executed. */
   readonly error: ClientError
+  /** True if the node knows a leader, so that its rejection does not explain a failure. */
+  readonly isRedirect?: boolean
 }
 
 export interface Attempt<T> {
@@ -206,7 +208,7 @@ class Request<T> {
     this.ask(performance.now() >= this.#endsAt)
   }
 
-  #onFailure(endpoint: string, { type, error }: Failure): void {
+  #onFailure(endpoint: string, { type, error, isRedirect }: Failure): void {
     const { repeat, round = Number.POSITIVE_INFINITY, stopped } = this.#retries
     if (!mayRepeat(repeat, type)) {
       // The call may have had an effect if another attempt may have executed. For example, a
@@ -220,8 +222,8 @@ class Request<T> {
     else {
       this.#rejections ??= new Rejections()
       const isRejection = error.kind === 'NoLeader' || error.kind === 'Overloaded'
-      this.#rejections.note(endpoint, isRejection ? error : null)
-      this.#rejection = this.#rejections.newest ?? error
+      this.#rejections.note(endpoint, isRejection && isRedirect !== true ? error : null)
+      this.#rejection = (error.kind === 'Unavailable' ? this.#rejections.newest : null) ?? error
     }
     const n = ++this.#failures
     const pauseMs = n % round === 0 ? backoffMs(PAUSE_MS_MIN, PAUSE_MS_MAX, n / round - 1) : 0

@@ -199,3 +199,62 @@ it.each([
   await expect(result).rejects.toMatchObject({ kind })
   engine.close()
 })
+
+it('reports the unreachable leader, not the follower that names it', async () => {
+  const errors: Record<string, RpcError> = {
+    'a:1': new RpcError(Code.FAILED_PRECONDITION, 'not leader', {
+      'quorate-leader-endpoint': 'b:1',
+    }),
+    'b:1': new RpcError(Code.UNAVAILABLE, 'connection refused', {}, 'unsent'),
+  }
+  const dial = (endpoint: string) =>
+    ({
+      state: 'ready',
+      unary: () => Promise.reject(errors[endpoint]),
+      close() {},
+    }) as unknown as Channel
+  const client = new Client({ endpoints: ['a:1'], dial })
+  await expect(client.transferLeadership('n2')).rejects.toMatchObject({
+    kind: 'Unavailable',
+    message: 'b:1: connection refused',
+  })
+  client.close()
+})
+
+it('does not explain a failure with a rejection from before the call', async () => {
+  // The first node rejects the session once, and then never responds.
+  const verdicts: Record<string, Verdict[]> = { a: [{ type: 'NotLeader', leader: null }], b: [] }
+  const command = (to: string, _: unknown, __: unknown, settle: (verdict: Verdict) => void) => {
+    const verdict = verdicts[to]?.shift()
+    if (verdict !== undefined) settle(verdict)
+  }
+  const channels = new Channels(() => expect.unreachable(), 1)
+  const attempts = { channels, command, timedOut() {} } as unknown as Attempts
+  const settings = settingsOf({ endpoints: [], attemptTimeoutMs: 20 })
+  const engine = new Engine(['a', 'b'], settings, attempts)
+  const failure = async () => {
+    const aborter = new AbortController()
+    const result = engine.run('command', new Uint8Array(1), 60_000, aborter.signal)
+    verdicts['b']?.push({ type: 'Unreachable', reason: 'connection refused' })
+    await expect.poll(() => Object.values(verdicts).flat()).toEqual([])
+    aborter.abort()
+    return result.catch((error: unknown) => error)
+  }
+  expect(await failure()).toMatchObject({ kind: 'NoLeader' })
+  expect(await failure()).toMatchObject({ kind: 'Unavailable', message: 'connection refused' })
+  engine.close()
+})
+
+it("does not hide a stale read's missing permission behind another node's overload", async () => {
+  const errors = [
+    new RpcError(Code.RESOURCE_EXHAUSTED, 'overloaded: too many pending reads'),
+    new RpcError(Code.PERMISSION_DENIED, 'etcdserver: permission denied'),
+  ]
+  const channel = { state: 'ready', unary: () => Promise.reject(errors.shift()), close() {} }
+  const dial = () => channel as unknown as Channel
+  const client = new Client({ endpoints: ['a:1', 'b:1'], dial })
+  await expect(client.get('k', { consistency: 'stale' })).rejects.toMatchObject({
+    kind: 'NotPermitted',
+  })
+  client.close()
+})
