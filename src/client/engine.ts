@@ -31,7 +31,7 @@ import { LeaderProbe } from './leader-probe.js'
 import { UNRESPONSIVE_REASON } from './liveness.js'
 import { NO_ANSWER_YET, OPEN_ATTEMPTS_MAX, OpenAttempt } from './open-attempt.js'
 import { HINTED_ENDPOINTS_MAX, type Settings } from './options.js'
-import { Rejections } from './rejections.js'
+import { isDialTimeout, Rejections } from './rejections.js'
 import { now, Runner } from './runner.js'
 import { SESSION_CODEC } from './sessions.js'
 import type { Verdict } from './verdict.js'
@@ -357,7 +357,7 @@ export class Engine {
       if (id === OPENING) this.#openingRejections = new Rejections()
       return
     }
-    if (ranOut(verdict)) return
+    if (ranOut(verdict) || (verdict.type === 'Unreachable' && isDialTimeout(verdict.reason))) return
     const rejection = saysWhy(verdict) ? verdict : null
     const call = this.#calls.get(id)
     if (id === OPENING)

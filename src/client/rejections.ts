@@ -1,3 +1,13 @@
+import { NO_CONNECTION } from '../rpc/link.js'
+
+/**
+ * Whether an attempt had too little time to connect. That does not disprove the node's earlier
+ * rejection: the client redials a node without a leader, and the last attempt has little time left.
+ */
+export function isDialTimeout(reason: string): boolean {
+  return reason.endsWith(NO_CONNECTION)
+}
+
 /** Beyond this many endpoints, the oldest rejection is dropped. Endpoints can come and go. */
 const ENDPOINTS_MAX = 64
 

@@ -10,7 +10,7 @@ import { displayEndpoint } from './endpoints.js'
 import { asReadError, ClientError } from './errors.js'
 import { UNRESPONSIVE_REASON } from './liveness.js'
 import { NO_ANSWER_YET, OPEN_ATTEMPTS_MAX, OpenAttempt } from './open-attempt.js'
-import { Rejections } from './rejections.js'
+import { isDialTimeout, Rejections } from './rejections.js'
 import { verdictOfError } from './verdict.js'
 
 /** The pause after all endpoints were tried. It grows with each round, up to PAUSE_MS_MAX. */
@@ -222,7 +222,8 @@ class Request<T> {
     else {
       this.#rejections ??= new Rejections()
       const isRejection = error.kind === 'NoLeader' || error.kind === 'Overloaded'
-      this.#rejections.note(endpoint, isRejection && isRedirect !== true ? error : null)
+      if (!isDialTimeout(error.message))
+        this.#rejections.note(endpoint, isRejection && isRedirect !== true ? error : null)
       this.#rejection = (error.kind === 'Unavailable' ? this.#rejections.newest : null) ?? error
     }
     const n = ++this.#failures

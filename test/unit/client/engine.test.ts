@@ -180,11 +180,15 @@ it.each([
   ['query', 'a survivor', 'NoLeader'],
   ['command', 'a node that fails too', 'Unavailable'],
   ['query', 'a node that fails too', 'Unavailable'],
+  ['command', 'a node on a slow link', 'NoLeader'],
+  ['query', 'a node on a slow link', 'NoLeader'],
 ] as const)('a %s that %s rejects fails as %s', async (type, node, kind) => {
   // The first node rejects the call. The last attempt before the deadline gets no connection.
   const refused = { type: 'Unreachable', reason: 'connection refused' } as const
   const verdicts: Verdict[] = [{ type: 'NotLeader', leader: null }, refused]
-  if (node !== 'a survivor') verdicts.push(refused)
+  if (node === 'a node that fails too') verdicts.push(refused)
+  if (node === 'a node on a slow link')
+    verdicts.push({ ...refused, reason: 'no connection in time' })
   const send = (_: string, __: unknown, ___: unknown, settle: (verdict: Verdict) => void) => {
     const verdict = verdicts.shift()
     if (verdict !== undefined) settle(verdict)

@@ -85,12 +85,13 @@ it('a read whose last attempt meets the deadline still names the refusal before 
 })
 
 it.each([
-  ['another member', 'n2', 'NoLeader'],
-  ['the same member', 'n1', 'Unavailable'],
-])('reports a lost quorum only while it holds: no connection to %s', async (_, second, kind) => {
+  ['n2', 'connection refused', 'NoLeader'],
+  ['n1', 'connection refused', 'Unavailable'],
+  ['n1', 'no connection in time', 'NoLeader'],
+])('reports the lost quorum of n1 only while it holds: %s: %s', async (second, why, kind) => {
   const failures = [
     ['n1', new RpcError(Code.UNAVAILABLE, 'etcdserver: no leader')],
-    [second, new RpcError(Code.UNAVAILABLE, 'connection refused', {}, 'unsent')],
+    [second, new RpcError(Code.UNAVAILABLE, why, {}, 'unsent')],
   ] as const
   const attempts = failures.map(([endpoint, error]) => ({
     endpoint,
