@@ -110,7 +110,8 @@ export class Calls {
     this.#settings = settings
     this.#channels = new Channels(settings.dial, settings.dialTimeoutMs)
     this.#channels.liveness.endpoints = () => this.endpoints
-    this.#login = settings.user === null ? null : new Login(settings.user)
+    const onLogin = (endpoint: string): void => this.watches.onLogin(endpoint)
+    this.#login = settings.user === null ? null : new Login(settings.user, onLogin)
     this.#prefixed = prefixedMethods(KeyPrefix.of(keyPrefix))
     if (syncEndpointsMs === undefined) return
     const request = { linearizable: true }

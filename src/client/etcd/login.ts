@@ -38,9 +38,13 @@ export class Login {
   readonly #pending = new Map<string, Promise<string>>()
   /** Whether the last login was rejected, and `renew` has not reported that yet. */
   #isRejected = false
+  #hasCalled = false
+  readonly #onLogin: ((endpoint: string) => void) | undefined
 
-  constructor(user: User) {
+  /** `onLogin` runs after each successful login, before the calls that have waited for it. */
+  constructor(user: User, onLogin?: (endpoint: string) => void) {
     this.#user = user
+    this.#onLogin = onLogin
   }
 
   /** The cached token, or null. */
@@ -55,6 +59,10 @@ export class Login {
 
   /** Calls `send` with a token, or with null if authentication is disabled. */
   async call<T>(member: LoginMember, send: (token: string | null) => Promise<T>): Promise<T> {
+    // Only a watch has logged in so far, and authentication may have been enabled since. A call
+    // without a token would then act as the user of the client's or a proxy's certificate.
+    if (!this.#hasCalled && this.#token === '') this.#token = null
+    this.#hasCalled = true
     for (let refusals = 0; ; refusals++) {
       const isRenewed = refusals > 0 && this.#token === null
       const token = await this.#valid(member)
@@ -124,7 +132,9 @@ export class Login {
       if (error.message !== NOT_ENABLED) throw error
       this.#token = ''
     }
-    return this.#token
+    const token = this.#token
+    this.#onLogin?.(member.endpoint)
+    return token
   }
 }
 

@@ -37,6 +37,8 @@ export class WatchPool {
   readonly #loggingIn = new Set<Subscription>()
   #timer: NodeJS.Timeout | null = null
   #isLoginPending = false
+  /** True while those watches only lack a token, as opposed to having had one rejected. */
+  #takesAnyLogin = false
   /** The number of retries since a watch was last created successfully. */
   #failures = 0
   #lastGroup = 0
@@ -45,7 +47,8 @@ export class WatchPool {
     this.#calls = calls
   }
 
-  add(watch: Subscription): void {
+  /** Adds a watch to a stream. If it needs a new one, `endpoint` overrides the next in turn. */
+  add(watch: Subscription, endpoint?: string): void {
     const { token } = this.#calls
     for (const stream of this.#streams) {
       const isAlike = stream.group === watch.group && stream.isBackground === watch.isBackground
@@ -55,10 +58,22 @@ export class WatchPool {
     if (this.#calls.needsLogin) return this.#logIn(null, [watch])
     const full = this.#streams.size >= STREAMS_MAX ? [...this.#streams] : []
     const [smallest] = full.sort((a, b) => a.size - b.size)
-    const stream = new WatchStream(this.#calls, watch, this.#events)
+    const stream = new WatchStream(this.#calls, watch, this.#events, endpoint)
     this.#streams.add(stream)
     if (watch.isPaused) stream.pause(watch)
     smallest?.abort('the client has too many watch streams')
+  }
+
+  /**
+   * Starts the watches that wait for a token, on the connection that has just got one. Otherwise:
+   * 1. An application calls `watch(a)` and `put(a)`, which log in at different members.
+   * 2. The put is executed while the watch still logs in or connects, and is never reported.
+   */
+  onLogin(endpoint: string): void {
+    if (!this.#takesAnyLogin) return
+    this.#takesAnyLogin = false
+    for (const watch of [...this.#loggingIn])
+      if (this.#loggingIn.delete(watch)) this.add(watch, endpoint)
   }
 
   remove(watch: Subscription): void {
@@ -139,8 +154,10 @@ export class WatchPool {
     for (const watch of watches) this.#loggingIn.add(watch)
     if (this.#isLoginPending) return
     this.#isLoginPending = true
+    this.#takesAnyLogin = stream === null
     const takeWaiting = (): Subscription[] => {
       this.#isLoginPending = false
+      this.#takesAnyLogin = false
       const waiting = [...this.#loggingIn]
       this.#loggingIn.clear()
       return waiting

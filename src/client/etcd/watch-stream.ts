@@ -131,8 +131,13 @@ export class WatchStream {
   #heartbeats = 0
   #isClosed = false
 
-  /** Opens a stream to the next endpoint. Throws ClientError if the client is closed. */
-  constructor(calls: Calls, first: Subscription, events: WatchStreamEvents) {
+  /** Opens a stream, by default to the next endpoint. Throws ClientError if the client is closed. */
+  constructor(
+    calls: Calls,
+    first: Subscription,
+    events: WatchStreamEvents,
+    endpoint: string = calls.nextEndpoint(),
+  ) {
     this.#calls = calls
     this.#events = events
     this.group = first.group
@@ -142,7 +147,7 @@ export class WatchStream {
       this.#heartbeats = 0
     }
     const options = { observer: { began: () => {}, received }, isBackground: first.isBackground }
-    const { endpoint, channel, stream } = calls.stream(WATCH, this.#createOf(first), options)
+    const { channel, stream } = calls.streamAt(endpoint, WATCH, this.#createOf(first), options)
     first.stream = this
     this.endpoint = endpoint
     this.#channel = channel

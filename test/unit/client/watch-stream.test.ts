@@ -279,6 +279,32 @@ describe('with a user', () => {
     expect(streams.map(({ options }) => options.metadata?.token)).toEqual(['token 1'])
   })
 
+  it('the first watch opens its stream before a write that has logged in sooner', async () => {
+    const { client, server, streams } = scripted({ user, endpoints: ['a:1', 'b:1'] })
+    let endpointsAtPut: string[] = []
+    server.respond = (method, endpoint) => {
+      if (method === 'Put') endpointsAtPut = streams.map((stream) => stream.endpoint)
+      return endpoint === 'a:1' ? new Promise(() => {}) : undefined
+    }
+    client.watch('a')
+    await client.put('a', '1')
+    expect(endpointsAtPut).toEqual(['b:1'])
+  })
+
+  it('the first call logs in, although a watch has found authentication disabled', async () => {
+    const { client, server, streams } = scripted({ user })
+    server.respond = () => {
+      throw new RpcError(Code.FAILED_PRECONDITION, 'etcdserver: authentication is not enabled')
+    }
+    client.watch('a')
+    await elapse(0)
+    expect(streams).toHaveLength(1)
+    const methods: string[] = []
+    server.respond = (method) => void methods.push(method)
+    await client.put('a', '1')
+    expect(methods).toEqual(['Authenticate', 'Put'])
+  })
+
   it('a renewal of a lease waits for a login, and is sent even if that fails', async () => {
     const { client, server, streams } = scripted({ user })
     const tokens = () => streams.map(({ options }) => options.metadata?.token)
