@@ -116,6 +116,10 @@ export class WorkQueue {
     this.#memory = memory
   }
 
+  get responseBytesMax(): number {
+    return this.#limits.responseBytesMax
+  }
+
   get waiting(): number {
     return this.#waiters.all.size
   }

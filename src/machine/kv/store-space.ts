@@ -12,6 +12,7 @@ import type {
   TxnRequest,
 } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import type { Pages } from '../pages/pages.js'
+import { BranchPredictor } from './branch-predictor.js'
 import type { Command } from './commands.js'
 import { PagedVersions } from './paged-versions.js'
 import { isFiltered, keyRange } from './range.js'
@@ -23,6 +24,8 @@ import type { Bounds, Version } from './version.js'
 const SAMPLES = 128
 /** The ranges of one command share this many samples, because sampling blocks all other work. */
 const COMMAND_SAMPLES_MAX = 16 * SAMPLES
+/** The samples for a range that a transaction is not expected to read. */
+const UNLIKELY_SAMPLES = 8
 /** Stepping by the golden ratio spreads samples evenly, even if key sizes follow a pattern. */
 const GOLDEN_SHARE = (Math.sqrt(5) - 1) / 2
 /** The bytes that a tombstone takes besides its key: in the key index, and in the change log. */
@@ -37,12 +40,14 @@ export class StoreSpace {
   /** The last cluster-wide request for a snapshot. It is not part of the replicated state. */
   snapshotAsked: { readonly index: number; readonly compactRevision: number } | null = null
   readonly #store: Store
+  readonly #branches: BranchPredictor
   #kept = { revision: -1, bytes: 0, putBytes: 0 }
   /** The mean bytes needed to delete a key, and the store's size and revision at that estimate. */
   #mean = { bytes: 0, bytesHeld: 0, revision: 0 }
 
   constructor(store: Store) {
     this.#store = store
+    this.#branches = new BranchPredictor(store)
   }
 
   /** Null for the simulator's reference implementation, which has no pages. */
@@ -113,6 +118,19 @@ export class StoreSpace {
     if (ranges.length === 0) return 0
     const samples = Math.min(SAMPLES, Math.ceil(COMMAND_SAMPLES_MAX / ranges.length))
     return responseSum(command, (request) => this.#sampledBytes(request, samples))
+  }
+
+  /**
+   * Like `responseBytes`, for a write that is about to be proposed. Returns 0 if its ranges are only
+   * in branches that it should not take, and have at most `unlikelyBytesMax`.
+   */
+  likelyResponseBytes(command: Command, unlikelyBytesMax: number): number {
+    if (returnedRanges(command).length === 0) return 0
+    const isNegligible =
+      command.type === 'Txn' &&
+      this.#branches.avoidsRanges(command.request) &&
+      responseSum(command, (one) => this.#sampledBytes(one, UNLIKELY_SAMPLES)) <= unlikelyBytesMax
+    return isNegligible ? 0 : this.responseBytes(command)
   }
 
   /** Like `responseBytes`, but visits every key. Writes between its steps affect the result. */

@@ -213,7 +213,7 @@ function* holds(store: Store, compare: Compare, revision: number): Steps<boolean
   return compare.target !== 3 && satisfies(compare, null)
 }
 
-function satisfies(compare: Compare, version: Version | null): boolean {
+export function satisfies(compare: Compare, version: Version | null): boolean {
   const order = compareTarget(compare, version)
   switch (compare.result) {
     case 0:

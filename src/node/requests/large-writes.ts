@@ -17,6 +17,12 @@ import type { Reads } from './reads.js'
 
 /** Limits the commands that wait behind others of their session, outside the work queue. */
 const BEHIND_BYTES_MAX = 32 * 1024 * 1024
+/**
+ * A branch that a transaction should not take needs no reservation up to this share of the budget.
+ * If it is taken after all, each of the node's four sessions stops when it is full. Two copies of
+ * the responses that fill them still fit into the budget.
+ */
+const UNLIKELY_SHARE = 1 / 8
 
 interface Parts {
   readonly store: Pick<KvMachine, 'space'>
@@ -47,7 +53,7 @@ export class LargeWrites {
 
   /** Reserves for a call of etcd's API. */
   reserve(command: Command, requestBytes: number, caller: Requester): Reserved {
-    const bytes = this.#parts.store.space.responseBytes(command)
+    const bytes = this.#likelyBytes(command)
     if (bytes <= SMALL_RESPONSE_BYTES_MAX) return null
     const job = this.#parts.queue.open(caller)
     return this.#reserve(job, { command, requestBytes, bytes, errorPrefix: 'quorate' })
@@ -64,11 +70,15 @@ export class LargeWrites {
     sender: Sender,
     timeoutMs: number,
   ): Reserved {
-    const bytes = this.#parts.store.space.responseBytes(command)
+    const earlier = this.#lastOfSession.get(request.session)
+    // Do not rely on a prediction to pass a write that waits.
+    const bytes =
+      earlier === undefined
+        ? this.#likelyBytes(command)
+        : this.#parts.store.space.responseBytes(command)
     if (bytes <= SMALL_RESPONSE_BYTES_MAX) return null
     const { requester, end } = withTimeout(sender, timeoutMs)
     const job = this.#parts.queue.open(requester)
-    const earlier = this.#lastOfSession.get(request.session)
     if (earlier !== undefined && this.#behindBytes >= BEHIND_BYTES_MAX)
       return Promise.reject(tooManyRequests())
     const requestBytes = request.command.length
@@ -84,6 +94,11 @@ export class LargeWrites {
     const last: Promise<void> = reserving.then(forget, forget)
     this.#lastOfSession.set(request.session, last)
     return reserving
+  }
+
+  #likelyBytes(command: Command): number {
+    const { store, queue } = this.#parts
+    return store.space.likelyResponseBytes(command, UNLIKELY_SHARE * queue.responseBytesMax)
   }
 
   async #reserveAfter(

@@ -1,5 +1,5 @@
 /** What a member reserves for a write's response, and when it rejects the write. */
-import { expect, it, vi } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { finish, type Steps } from '../../../src/base/steps.js'
 import { decodeCommand } from '../../../src/machine/kv/commands.js'
 import { KvMachine } from '../../../src/machine/kv/kv-machine.js'
@@ -8,7 +8,7 @@ import { Code } from '../../../src/rpc/status.js'
 import type { Reservation } from '../../../src/rpc/types.js'
 import { WorkQueue } from '../../../src/rpc/work-queue.js'
 import { TestCaller } from '../../support/caller.js'
-import { command, del, op, speak, txn } from '../machine/helpers.js'
+import { command, compare, del, op, speak, txn } from '../machine/helpers.js'
 
 const deletion = (key: string) =>
   decodeCommand(command.del(del({ key, rangeEnd: `${key}~`, prevKv: true })))
@@ -29,7 +29,7 @@ function rig(freeBytes = Number.POSITIVE_INFINITY) {
     reads: { measure },
     refusal: (_, bytes) => (bytes > freeBytes ? 'too little memory' : null),
   })
-  return { store, queue, writes, measure }
+  return { store, queue, writes, measure, put }
 }
 
 it('reserves two copies of a large response without yielding, and nothing for a small one', () => {
@@ -105,4 +105,54 @@ it("lets no large write pass an earlier one of its client's session", async () =
   unread.release()
   await Promise.all(ofFirst)
   expect(admitted).toEqual(['pods/2 2', 'pods 1', 'pods/2 1'])
+})
+
+describe('a transaction that creates a key, or else lists', () => {
+  /** `pods/2` has 100 KB. `pods` exceeds an eighth of the budget. */
+  const createOrList = (key: string, listed = 'pods/2', compared = key) =>
+    decodeCommand(
+      command.txn(
+        txn({
+          compare: [compare({ key: compared })],
+          success: [op.put({ key })],
+          failure: [op.range({ key: listed, rangeEnd: `${listed}~` })],
+        }),
+      ),
+    )
+  const reserves = (writes: LargeWrites, ...of: Parameters<typeof createOrList>) =>
+    writes.reserve(createOrList(...of), 1, new TestCaller()) !== null
+
+  it('reserves only if it should list, or the list is very large', () => {
+    const { writes } = rig()
+    expect(reserves(writes, 'new')).toBe(false)
+    expect(reserves(writes, 'jobs/index')).toBe(true)
+    expect(reserves(writes, 'other', 'pods')).toBe(true)
+  })
+
+  it('reserves while an earlier transaction is about to change the compared key', () => {
+    const { store, writes, put } = rig()
+    expect([1, 2, 3].map(() => reserves(writes, 'hot'))).toEqual([false, true, true])
+    expect(['a', 'b'].map((key) => reserves(writes, key, 'pods/2', 'guard'))).toEqual([
+      false,
+      false,
+    ])
+    put({ key: 'hot' })
+    const update = txn({
+      compare: [compare({ key: 'hot', targetUnion: { $case: 'version', value: 1 } })],
+      success: [op.put({ key: 'hot' })],
+      failure: [op.range({ key: 'pods', rangeEnd: 'pods~' })],
+    })
+    expect(store.space.likelyResponseBytes(decodeCommand(command.txn(update)), 3e6)).toBe(0)
+  })
+
+  it("does not pass a large write that waits in its client's session", async () => {
+    const { writes } = rig()
+    const unread = writes.reserve(deletion('pods'), 1, new TestCaller()) as Reservation
+    const request = { session: 1, seq: 1, ackedThrough: 0, command: Uint8Array.of(1) }
+    const all = [deletion('pods'), createOrList('new')].map((one) =>
+      writes.reserveInSession(one, request, new TestCaller(), 60_000),
+    )
+    unread.release()
+    expect(await Promise.all(all)).not.toContain(null)
+  })
 })
