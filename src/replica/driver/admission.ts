@@ -85,8 +85,9 @@ export class AdmissionControl<A extends AdmissionRequest> {
   /** The longest queueing delay in the current round, as a fraction of the target delay. */
   #delayShare = 0
   #slowRounds = 0
-  /** Throughput in bytes/ms, averaged over the last two measurement rounds. */
+  /** Throughput in bytes/ms, averaged over the current measurement round and the two before it. */
   #rate = 0
+  #rateFrom: SendMark | null = null
   #previousRound: SendMark | null = null
   #isShedding = false
   /** Whether the current round has shed a request, or seen one miss its deadline in flight. */
@@ -242,6 +243,12 @@ export class AdmissionControl<A extends AdmissionRequest> {
       this.#endRound(sent, queued)
       this.#delayShare = 0
     }
+    // Update the rate at each response. A round can last for seconds, and the rate of a burst's
+    // slow start would reject requests for that long.
+    const from = this.#rateFrom ?? sent
+    this.#rate =
+      (window.acknowledgedBytes - from.acknowledgedBytes) /
+      Math.max(1, this.#now - from.acknowledgedAt)
   }
 
   #isSlow(queued: number): boolean {
@@ -258,10 +265,7 @@ export class AdmissionControl<A extends AdmissionRequest> {
     if (this.#isSlow(this.#delayShare)) this.#slowRounds += this.#isSlow(queued) ? 1 : 1 / 2
     else this.#endSaturation()
     this.#roundFromBytes = this.#window.acknowledgedBytes
-    const from = this.#previousRound ?? sent
-    this.#rate =
-      (this.#window.acknowledgedBytes - from.acknowledgedBytes) /
-      Math.max(1, this.#now - from.acknowledgedAt)
+    this.#rateFrom = this.#previousRound ?? sent
     this.#previousRound = sent
     this.#hasMissed = false
   }

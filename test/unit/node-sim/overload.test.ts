@@ -82,6 +82,7 @@ describe('on a saturated link', { tags: ['slow'] }, () => {
     ['a PBFT client keeps its backlog from the backups', 'pbft', 113000025],
     ['backups do not send a busy primary their large requests twice', 'pbft', 118000052],
     ['a broadcast request is not ordered again while it is applied', 'pbft', 118000064],
+    ['a backup admits the end of a burst whose first responses were slow', 'pbft', 900087],
   ] as const)('%s', async (_, protocol, seed) => {
     const { failure } = await runNodes({ seed, protocol, forMs: 12_000, faults: ['overload'] })
     expect(failure).toBeNull()
