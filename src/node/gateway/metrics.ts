@@ -8,7 +8,7 @@ import type { WatchStats } from '../../machine/watch/hub.js'
 import type { CallTally } from '../../rpc/call-tally.js'
 import type { OutcomeCounters } from '../../server/etcd/outcomes.js'
 import { registerCallMetrics } from '../../server/http/metrics/network.js'
-import { registerProcessMetrics } from '../../server/http/metrics/process.js'
+import { processMetrics } from '../../server/http/metrics/process.js'
 import { MetricRegistrar } from '../../server/http/metrics/register.js'
 import { registerBuildInfo, registerOutcomeMetrics } from '../../server/http/metrics/server.js'
 import { registerWatchMetrics } from '../../server/http/metrics/store.js'
@@ -28,10 +28,10 @@ export interface GatewayMetricSources {
 
 export class GatewayMetrics {
   readonly #registry = new Registry()
+  readonly #process = processMetrics()
 
   constructor(numbers: GatewayMetricSources) {
     const to = new MetricRegistrar(this.#registry)
-    registerProcessMetrics(this.#registry)
     registerBuildInfo(to, { version: VERSION, protocol: 'pbft', memberId: numbers.memberId })
     to.gauge('etcd_server_has_leader', 'Whether f+1 replicas respond.', () =>
       numbers.answers() ? 1 : 0,
@@ -56,6 +56,7 @@ export class GatewayMetrics {
   }
 
   async text(): Promise<{ type: string; text: string }> {
-    return { type: this.#registry.contentType, text: await this.#registry.metrics() }
+    const text = `${await this.#registry.metrics()}${await this.#process.metrics()}`
+    return { type: this.#registry.contentType, text }
   }
 }

@@ -24,7 +24,7 @@ export function processMetrics(): Registry {
   return shared
 }
 
-export function registerProcessMetrics(registry: Registry): void {
+function registerProcessMetrics(registry: Registry): void {
   collectDefaultMetrics({ register: registry, eventLoopMonitoringPrecision: SAMPLE_INTERVAL_MS })
   for (const name of LAGS) {
     const gauge = registry.getSingleMetric(`nodejs_eventloop_lag_${name}_seconds`)
