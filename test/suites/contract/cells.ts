@@ -73,7 +73,7 @@ const TABLE: Record<WayName, Record<PromiseName, readonly [raft: Verdict, pbft: 
     rights: [KEPT, KEPT],
     archive: [KEPT, HOURLY],
     problems: [KEPT, KEPT],
-    procedures: [GAP, KEPT],
+    procedures: [GAP, GAP],
     fleets: [KEPT, KEPT],
     release: [KEPT, KEPT],
   },

@@ -52,9 +52,9 @@ export const EVENTS: Readonly<Record<string, Event>> = {
     draw(scene, random) {
       const keepsToken = scene.protocol === 'raft' && chance(random, 0.3)
       const bumpRevision = chance(random, 0.2) ? 1_000_000 : 0
-      // A gateway hides the new cluster id, which a watch needs in this case (gaps.test.ts).
-      const showsNewId = scene.protocol === 'raft' || scene.way.trustsServers === true
-      const overtakes = showsNewId && chance(random, 0.3)
+      // Over PBFT, only the revision reveals a restore to a watch (gaps.test.ts).
+      const mayOvertake = scene.protocol === 'raft' || scene.way.api === 'tables'
+      const overtakes = mayOvertake && chance(random, 0.3)
       const isEarly = chance(random, 0.3)
       let backup: Restore
       const save = async () => {
