@@ -6,10 +6,16 @@
  * to the key that opened it.
  */
 import { EMPTY } from '../base/bytes.js'
+import { latin1Decode } from '../base/latin1.js'
 import { Writer } from '../base/varint.js'
 import type { Request } from './contract.js'
 
 export const PRINCIPAL_BYTES = 32
+/**
+ * The first byte of a proof with a warrant. Other proofs start with a manifest position, which is
+ * always lower.
+ */
+export const WARRANTED = 0xff
 
 export type RequestIdentity = Pick<Request, 'session' | 'seq' | 'auth' | 'user'>
 
@@ -27,6 +33,13 @@ export function principalOf(auth: Uint8Array | undefined): Uint8Array {
 /** Returns the part of `auth` after the client's public key. */
 export function proofOf(auth: Uint8Array): Uint8Array {
   return auth.subarray(PRINCIPAL_BYTES)
+}
+
+/** Returns the key that has signed for the client, as a map key. Null without a warrant. */
+export function delegateOf(auth: Uint8Array | undefined): string | null {
+  const start = PRINCIPAL_BYTES + 1
+  if (auth?.[PRINCIPAL_BYTES] !== WARRANTED || auth.length < start + PRINCIPAL_BYTES) return null
+  return latin1Decode(auth, start, start + PRINCIPAL_BYTES)
 }
 
 /**

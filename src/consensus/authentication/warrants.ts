@@ -10,15 +10,11 @@
  */
 import { utf8Encode } from '../../base/utf8.js'
 import { Reader, Writer } from '../../base/varint.js'
+import { WARRANTED } from '../auth.js'
 import { type SigningRealm, writeRealm } from './realm.js'
 import { PUBLIC_KEY_BYTES, SIGNATURE_BYTES } from './suite.js'
 
 const WARRANT_CONTEXT = utf8Encode('quorate-pbft-warrant-1')
-/**
- * The first byte of a proof with a warrant. Other proofs start with a manifest position, which is
- * always lower.
- */
-const WARRANTED = 0xff
 
 export interface Warrant {
   /** The process's key, which may sign for the client. */

@@ -1,6 +1,8 @@
 /** Which waiting requests the primary puts into its next batch. */
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { makeAuth } from '../../../../src/consensus/auth.js'
+import { encodeWarrantProof } from '../../../../src/consensus/authentication/warrants.js'
 import type { Request } from '../../../../src/consensus/contract.js'
 import { cutBatch, type Flows } from '../../../../src/consensus/pbft/requests/queue.js'
 import { bytesOf, manifestBytes } from '../../../../src/consensus/pbft/requests/size.js'
@@ -72,6 +74,29 @@ describe('a batch', () => {
     const { batch } = cutBatch(queue, bounds, byClient())
     expect(manifestBytes(batch)).toBe(3 * 2_000)
     expect(batch.length).toBe(Math.floor((bounds.batchBytesMax - 3 * 2_000) / 1_072))
+  })
+
+  describe('of clients that share their connections', () => {
+    const warrant = { delegate: new Uint8Array(32).fill(99), signature: new Uint8Array(64) }
+    const manifests = [0, 1, 2].map((turn) => new Uint8Array(4_000).fill(turn))
+    const warranted = manifests.flatMap((manifest, turn) =>
+      Array.from({ length: 16 }, (_, place) => ({
+        ...asked(1 + place, 1 + turn),
+        auth: makeAuth(new Uint8Array(32).fill(1 + place), encodeWarrantProof(warrant, place)),
+        manifest,
+      })),
+    )
+
+    it('is full, with each shared manifest once', () => {
+      const { batch } = cutBatch(warranted, bounds, byClient())
+      expect([batch.length, manifestBytes(batch)]).toEqual([32, 2 * 4_000])
+    })
+
+    it('keeps the order of a client that has signed one request itself', () => {
+      const queue = warranted.with(16, asked(1, 2))
+      const { batch } = cutBatch(queue, { ...bounds, batchRequestsMax: 40 }, byClient())
+      expect(of(1, batch)).toEqual([1, 2, 3])
+    })
   })
 
   it('takes a small request before the large ones of any number of flows', () => {
