@@ -148,6 +148,9 @@ it('a restart that rewrites history stops the node, unless the new state is acce
   const refusal = { kind: 'DataRefused', message: expect.stringContaining('acceptReplayedState') }
   expect(await run('ids')).toMatchObject(refusal)
   expect(await run('ids')).toMatchObject(refusal)
+  const unheard = await createNode({ dataDir, machine: orders.create(), log })
+  await expect(orders.connect(unheard, PATIENT).order()).rejects.toThrow('acceptReplayedState')
+  await unheard.close()
   id = 'first'
   expect(await run('ids')).toEqual(['first'])
   id = 'second'

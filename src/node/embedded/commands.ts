@@ -235,6 +235,13 @@ function failed(node: Node, outcome: Failure, isRead: boolean): Error {
   const keepsKind = outcome.type === 'Indeterminate' ? !isRead : !node.replica.hasStopped
   const { leader, leads } = node.replica
   const isNameless = outcome.type === 'NotLeader' && outcome.leader === null
+  const { failure } = node.life
+  // Name the failure, such as a rejected replay, which an application may see in no other place.
+  if (outcome.type === 'NotLeader' && !keepsKind && failure !== null) {
+    const message = `not leader: this node has stopped: ${failure.message}`
+    const error = new SubmitError('NotLeader', message, outcome.leader, unavailableKind(node))
+    return withFailure(node, error)
+  }
   // Name a leader that was elected too late for this call. The kind still says to retry here.
   if (isNameless && keepsKind && node.protocol.electsLeader && leader !== null && !leads)
     return withFailure(
