@@ -67,12 +67,17 @@ export function isProblemKind(kind: string): kind is ProblemKind {
   return Object.hasOwn(PROBLEM_KINDS, kind)
 }
 
+/** How a `store-almost-full` about a defined machine begins. */
+export const LARGE_STATE = 'the state machine takes over a third of the heap'
+
 /**
- * True for problems that must not fail a health check, because a healthy 0.5.0 PBFT cluster has
- * them as soon as one replica is upgraded. The status lists them separately, because 0.5.0's
- * `status --check` fails on anything in `diagnosis`.
+ * True for problems that must not fail a health check, because a healthy cluster of an earlier
+ * release has them as soon as one member is upgraded. A check would also block the rolling restart
+ * that enlarges the heap. The status lists them separately, because 0.5.0's `status --check` fails
+ * on anything in `diagnosis`.
  */
-export function isAdvisory({ kind }: Problem): boolean {
+export function isAdvisory({ kind, what }: Problem): boolean {
+  if (kind === 'store-almost-full') return what.startsWith(LARGE_STATE)
   return kind === 'upgrade-unfinished' || kind === 'open-to-reads'
 }
 

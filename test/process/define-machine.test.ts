@@ -198,6 +198,8 @@ it('finishUpgrade waits for the replay check', async () => {
 })
 
 const GROWER = `
+  const { execFile } = require('node:child_process')
+  const { promisify } = require('node:util')
   const { createNode } = require('quorate')
   const { defineMachine, stateMap } = require('quorate/machine')
   const add = ({ lines }) => {
@@ -208,14 +210,17 @@ const GROWER = `
     const warning = () => node.status().warnings.find((text) => text.includes('heap'))
     while (warning() === undefined) await audit.connect(node, { timeoutMs: 30000 }).add()
     const bytes = Number(/^quorate_machine_state_bytes (.+)/m.exec(await node.metrics())[1])
-    console.log(JSON.stringify({ warning: warning(), bytes }))
+    const status = ['bin/quorate.js', 'status', '--check', '--data-dir', process.argv[1]]
+    const { stdout } = await promisify(execFile)(process.execPath, status)
+    console.log(JSON.stringify({ warning: warning(), bytes, status: stdout }))
     await node.close()
   })`
 
-it('a node warns of a growing state well before its heap is full', async () => {
+it('a node warns of a growing state well before its heap is full, and passes status --check', async () => {
   const args = ['--max-old-space-size=100', '-e', GROWER, join((await embedded(1)).root, 'n1')]
   const { stdout } = await promisify(execFile)(process.execPath, args, { cwd: ROOT })
-  const { warning, bytes } = JSON.parse(stdout)
+  const { warning, bytes, status } = JSON.parse(stdout)
+  expect(status).toContain('over a third of the heap')
   expect(warning).toContain('over a third of the heap')
   expect(bytes / 2 ** 20).toSatisfy((mebibytes: number) => mebibytes > 33 && mebibytes < 36)
 })

@@ -5,7 +5,7 @@ import { featuresUpTo } from '../../consensus/features.js'
 import { AlarmType } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import type { Problem } from '../../gen/quorate/v1/quorate.js'
 import { ballotOf, lacksSpace } from '../../machine/tally.js'
-import { type Finding, problem } from '../../replica/problems.js'
+import { type Finding, LARGE_STATE, problem } from '../../replica/problems.js'
 import { divergenceText } from '../data/divergence.js'
 import type { StoreMaintenance } from '../data/store-maintenance.js'
 import { oldSpaceMax } from '../host/memory.js'
@@ -102,7 +102,7 @@ function fullHeap({ replica, members, name }: Node): Problem[] {
   return [
     problem('store-almost-full', {
       member,
-      what: `the state machine takes over a third of the heap of ${member}, which exits when that is full`,
+      what: `${LARGE_STATE} of ${member}, which exits when that is full`,
       cause: `its maps take about ${bytesText(bytes)} of ${bytesText(bytesMax)}`,
       next: "delete entries, or raise Node's --max-old-space-size on all members",
     }),
