@@ -44,6 +44,8 @@ const delay = (ms, backup) => (core) => {
         return 0
       if (backup === undefined) return ms
       if (from === backup) for (const { session } of message.requests) sessions.add(session)
+      // Opening a session is a small request, whose delay would get this primary replaced.
+      sessions.delete(0)
       return message?.requests.some(({ session }) => sessions.has(session)) ? ms : 0
     },
   }
