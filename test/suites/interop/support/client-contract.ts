@@ -1,4 +1,5 @@
 /** The contract of our etcd client, whether Quorate or etcd serves. */
+import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from 'vitest'
 import {
   type ClientError,
@@ -163,15 +164,20 @@ export function etcdClientContract(start: () => Promise<Target>): void {
     const { through, proxies, close } = await behind(3)
     let breaks = 0
     const watch = through.watch(name, { onDisconnect: () => breaks++ })
+    // A cut has no effect while the watch pauses after the previous one, so repeat it.
+    const breakWatch = async () => {
+      for (const before = breaks; breaks === before; await sleep(20))
+        for (const proxy of proxies) proxy.cut()
+    }
     try {
       await watch.created
       const heard = take(watch, 150)
       for (let i = 0; i < 150; i++) {
         await client.put(name, String(i))
-        if (i % 25 === 10) for (const proxy of proxies) proxy.cut()
+        if (i % 25 === 10) await breakWatch()
       }
       expect(await heard).toEqual(Array.from({ length: 150 }, (_, i) => `put ${i}`))
-      expect(breaks).toBeGreaterThan(2)
+      expect(breaks).toBeGreaterThanOrEqual(6)
     } finally {
       watch.close()
       await close()
