@@ -73,7 +73,8 @@ interface MethodAdmission extends AdmissionParts {
 
 export function withAdmission(routes: readonly Route[], gate: AdmissionParts): Route[] {
   const { member, identity, needsSignature, signedCalls, trail } = gate
-  const streams = member === undefined ? null : new LeaderStreams(member)
+  const streams =
+    member === undefined ? null : new LeaderStreams(member, () => leaderlessError(member))
   return routes.map((route): Route => {
     const { path } = route.method
     const rules = RULES.get(path)
@@ -188,19 +189,22 @@ function admitStream(
   }
 }
 
+/** Throws RpcError if the member is not serving, or if the call requires a leader and there is none. */
+function requireMember({ member }: MethodAdmission, context: CallContext): void {
+  if (member === undefined) return
+  const why = member.unavailable?.() ?? null
+  if (why !== null) throw notServing(why)
+  if (!member.leaderKnown() && asksForLeader(context)) throw leaderlessError(member)
+}
+
 /**
- * Throws RpcError if the member is not serving, or if the call requires a leader and there is none.
  * During startup the error is never "no leader", on which etcd's clients end a watch. Otherwise:
  * 1. Two of three members run. The third restarts, but cannot connect to them.
  * 2. A client with all three endpoints asks it for a watch.
  * 3. The client would end the watch instead of trying another member.
  */
-function requireMember({ member }: MethodAdmission, context: CallContext): void {
-  if (member === undefined) return
-  const why = member.unavailable?.() ?? null
-  if (why !== null) throw notServing(why)
-  if (!member.leaderKnown() && asksForLeader(context))
-    throw member.hasStarted?.() === false ? notServing(member.joining?.() ?? undefined) : noLeader()
+function leaderlessError(member: MemberView): RpcError {
+  return member.hasStarted?.() === false ? notServing(member.joining?.() ?? undefined) : noLeader()
 }
 
 function asksForLeader(context: CallContext): boolean {

@@ -82,18 +82,27 @@ export function noLeader(): RpcError {
 
 interface LeaderView {
   leaderKnown(): boolean
+  leaderlessMs?(): number
   readonly electionTimeoutMs: number
 }
 
-/** Ends streams that require a leader if there is none, so that their clients fail over. */
+/**
+ * Ends streams that require a leader if the member cannot order requests, so that their clients
+ * fail over. A known leader is not enough:
+ * 1. A PBFT replica loses its peers. It stays in its view, so it still knows the primary.
+ * 2. The others commit a write, and the replica never receives it.
+ * 3. The replica still responds to its client's heartbeats, so the watch would stay silent.
+ */
 export class LeaderStreams {
   readonly #view: LeaderView
+  readonly #error: () => RpcError
   readonly #open = new Set<AnyStream>()
   #timer: NodeJS.Timeout | null = null
   #leaderless = 0
 
-  constructor(view: LeaderView) {
+  constructor(view: LeaderView, error: () => RpcError) {
     this.#view = view
+    this.#error = error
   }
 
   /** Ends this stream if the leader is lost. Returns a replacement for the stream's `onClose`. */
@@ -114,9 +123,10 @@ export class LeaderStreams {
   }
 
   #look(): void {
-    this.#leaderless = this.#view.leaderKnown() ? 0 : this.#leaderless + 1
+    const canOrder = this.#view.leaderKnown() && (this.#view.leaderlessMs?.() ?? 0) === 0
+    this.#leaderless = canOrder ? 0 : this.#leaderless + 1
     if (this.#leaderless < LEADERLESS_TIMEOUTS_MAX) return
-    for (const stream of [...this.#open]) stream.fail(noLeader())
+    for (const stream of [...this.#open]) stream.fail(this.#error())
     this.#open.clear()
     this.#rest()
   }
