@@ -189,6 +189,15 @@ export class AdmissionControl<A extends AdmissionRequest> {
     }
   }
 
+  /**
+   * Forgets the slow rounds while the leader was unreachable. Otherwise:
+   * 1. A PBFT backup's connection to the primary dies. A few requests get through by other backups.
+   * 2. The backup takes that rate for the capacity, and rejects its backlog just as it reconnects.
+   */
+  reconnected(): void {
+    this.#endSaturation()
+  }
+
   #admit(pending: A): void {
     pending.admission = markSent(this.#window, this.#now, this.#inFlightBytes)
     this.#inFlightBytes += sizeOf(pending.request)

@@ -121,6 +121,11 @@ export class PendingRequests {
     return this.#admission.waiting
   }
 
+  /** Called when a lost connection to the leader works again. */
+  reconnected(): void {
+    this.#admission.reconnected()
+  }
+
   /** Moves requests from the backlog to the queue, as far as the admission window allows. */
   admit(): void {
     this.#admission.advance()

@@ -37,7 +37,7 @@ function leader(perTick = 1) {
     }
   }
   const of = (type: string) => ended.filter((one) => one.type === type)
-  return { link, ended, submit, run, of }
+  return { pending, link, ended, submit, run, of }
 }
 
 it('admits a burst that needs nearly the whole timeout, in its order', () => {
@@ -80,6 +80,22 @@ it.each([0, 1])('does not take 3 s at %i requests a tick for the capacity', (per
   link.perTick = 50
   run(2_000)
   expect(of('Answer').length).toBe(2_000)
+})
+
+it('does not take the rate during a dead connection for the capacity', () => {
+  const { pending, link, submit, run, of } = leader()
+  const runAt = (perTick: number, ms: number) => {
+    link.perTick = perTick
+    run(ms, () => submit(1))
+  }
+  runAt(1, 1_000)
+  // Other backups relay what is in flight, before the connection is replaced.
+  runAt(0, 2_200)
+  runAt(100, TICK_MS)
+  runAt(0, 2_200)
+  pending.reconnected()
+  runAt(100, 1_000)
+  expect([of('Answer').length, of('Overloaded').length]).toEqual([321, 0])
 })
 
 it.each([2_000, 4_000])('keeps its throughput if its first response took %i ms', (stallMs) => {
