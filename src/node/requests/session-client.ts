@@ -103,7 +103,6 @@ export class SessionClient implements EtcdBackend {
   readonly #lanes: readonly Lane[]
   readonly #isStore: boolean
   readonly #unacknowledged = new Map<SessionState, Unacknowledged>()
-  #turn = 0
 
   constructor(node: ServedNode, options: SessionClientOptions = {}) {
     const { forward = false, requestSigner = null, sessions = 1 } = options
@@ -196,15 +195,19 @@ export class SessionClient implements EtcdBackend {
     return this.#node.requests.query(query, this.#requestSigner?.principal, requester)
   }
 
-  /** Uses the sessions in turn. Opening one costs a commit, so an idle open one is used instead. */
+  /**
+   * Returns the least busy open session, and opens another in the background unless it is idle.
+   * A command that waits for an opening needs two commits, which may be too slow during a fault.
+   */
   #nextLane(now: number): Lane {
-    const lanes = this.#lanes
-    const idle = isOpen(lanes[this.#turn] as Lane, now)
-      ? -1
-      : lanes.findIndex((lane) => lane.inflight === 0 && isOpen(lane, now))
-    const index = idle < 0 ? this.#turn : idle
-    this.#turn = (index + 1) % lanes.length
-    return lanes[index] as Lane
+    let best: Lane | null = null
+    let closed: Lane | null = null
+    for (const lane of this.#lanes)
+      if (!isOpen(lane, now)) closed ??= lane.opening === null ? lane : null
+      else if (lane.inflight < (best?.inflight ?? INFLIGHT_MAX)) best = lane
+    if (best === null) return this.#lanes.reduce((a, b) => (b.inflight < a.inflight ? b : a))
+    if (best.inflight > 0 && closed !== null) void this.#opening(closed)
+    return best
   }
 
   #start(submission: Submission): void {
@@ -359,15 +362,20 @@ export class SessionClient implements EtcdBackend {
     }).catch(() => null)
     let session: SessionState | Refusal | null
     do {
-      lane.opening ??= this.#open(lane).finally(() => {
-        lane.opening = null
-      })
+      const opening = this.#opening(lane)
       for (const watch of this.watchers) watch(command, { session: 0, seq: lane.nonce })
-      session = await Promise.race([lane.opening, tooLate])
+      session = await Promise.race([opening, tooLate])
     } while (session !== null && 'type' in session && isUnanswered(session))
     late.abort()
     // On a timeout, report a retryable failure, because the command itself was not sent.
     return session ?? { type: 'NotLeader', leader: null }
+  }
+
+  #opening(lane: Lane): Promise<SessionState | Refusal> {
+    lane.opening ??= this.#open(lane).finally(() => {
+      lane.opening = null
+    })
+    return lane.opening
   }
 
   async #open(lane: Lane): Promise<SessionState | Refusal> {

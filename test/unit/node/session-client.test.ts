@@ -2,7 +2,7 @@ import { expect, it } from 'vitest'
 import { encodeAnswer, encodeOk } from '../../../src/machine/answers.js'
 import { KvMachine } from '../../../src/machine/kv/kv-machine.js'
 import { SessionMachine } from '../../../src/machine/machine.js'
-import { SessionClient } from '../../../src/node/requests/session-client.js'
+import { INFLIGHT_MAX, SessionClient } from '../../../src/node/requests/session-client.js'
 import { nodeOf, type ServedParts } from '../../support/fake-node.js'
 
 /** Answers after 50 ms, if the caller's timeout is long enough. */
@@ -148,4 +148,23 @@ it('opens one session for consecutive commands, and more only for concurrent one
   expect([machine.sessionCount, index]).toEqual([1, 7])
   await Promise.all([send(), send(), send(), send()])
   expect(machine.sessionCount).toBe(4)
+})
+
+it('makes a command wait for an opening only if the open sessions are full', async () => {
+  const asked: number[] = []
+  // After the first command, the cluster stalls.
+  const submit: ServedParts['submit'] = ({ session }, _, done) => {
+    const opened = encodeAnswer({ type: 'SessionOpened', session: 1 })
+    const bytes = session === 0 ? opened : encodeOk(Uint8Array.of(0))
+    if (asked.push(session) <= 2) setImmediate(() => done({ type: 'Answer', bytes }))
+  }
+  const client = new SessionClient(nodeOf({ submit }), { forward: true, sessions: 4 })
+  const send = () => client.submit(Uint8Array.of(1), 50)
+  await send()
+  const ended: string[] = []
+  for (let i = 0; i < 4 * INFLIGHT_MAX; i++) void send().then(({ type }) => ended.push(type))
+  expect(asked.slice(2).filter((session) => session === 1)).toHaveLength(INFLIGHT_MAX)
+  expect(asked.slice(2).filter((session) => session === 0)).toHaveLength(3)
+  expect((await send()).type).toBe('Overloaded')
+  expect(ended).toEqual([])
 })
