@@ -9,7 +9,7 @@ import type { Channels } from './channels.js'
 import { keyValueFlagOf } from './key-value-mark.js'
 import { QUERY, SUBMIT_COMMAND } from './methods.js'
 import { CommandStream } from './stream.js'
-import { type Verdict, verdictOfError } from './verdict.js'
+import { type Verdict, verdictOfAnswer, verdictOfError } from './verdict.js'
 
 export interface AttemptOptions {
   readonly timeoutMs: number
@@ -60,7 +60,7 @@ export class Attempts {
     }
     const channel = this.channels.to(to)
     this.channels.call(channel, SUBMIT_COMMAND, message, options, true).then(
-      ({ answer }) => settle({ type: 'Answer', bytes: answer }),
+      ({ answer, blocked }) => settle(verdictOfAnswer(answer, blocked)),
       (error: unknown) => settle(verdictOfError(asRpcError(error))),
     )
   }

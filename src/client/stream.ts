@@ -111,7 +111,7 @@ export class CommandStream {
         if (settle === undefined) continue
         ofSession?.delete(result.seq)
         if (ofSession?.size === 0) this.#waiting.delete(result.session)
-        settle(verdictOfResult(result.outcome))
+        settle(verdictOfResult(result))
       }
     })
     stream.onDrain(() => {

@@ -10,7 +10,7 @@ import { formatEndpoint, isSocket, parseEndpoint } from './endpoints.js'
 import { ClientError, type ClientErrorKind } from './errors.js'
 
 export type Verdict =
-  | { readonly type: 'Answer'; readonly bytes: Uint8Array }
+  | { readonly type: 'Answer'; readonly bytes: Uint8Array; readonly isBlocked?: true }
   /**
    * Not executed; another node may accept it. `reason`: why this node serves no requests at all.
    * `isLeaderHidden`: the node knows a leader, but this client cannot use the leader's endpoint.
@@ -111,10 +111,14 @@ export function rejection(code: Code, message: string): ClientError {
   return new ClientError(kind, message, code)
 }
 
-export function verdictOfResult(outcome: Result['outcome']): Verdict {
+export function verdictOfAnswer(bytes: Uint8Array, blocked: boolean | undefined): Verdict {
+  return blocked === true ? { type: 'Answer', bytes, isBlocked: true } : { type: 'Answer', bytes }
+}
+
+export function verdictOfResult({ outcome, blocked }: Result): Verdict {
   switch (outcome?.$case) {
     case 'answer':
-      return { type: 'Answer', bytes: outcome.value }
+      return verdictOfAnswer(outcome.value, blocked)
     case 'notLeader':
       return notLeader(outcome.value.leaderName, hintedEndpoint(outcome.value.leaderEndpoint))
     case 'overloaded':

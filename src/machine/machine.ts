@@ -215,6 +215,20 @@ export class SessionMachine {
     return this.#sessions.get(request.session)?.answers.get(request.seq) ?? null
   }
 
+  /**
+   * Whether the responses to later seqs fill the session of an unexecuted request. Only an
+   * acknowledgement that includes its seq frees them, so no copy of it can ever be executed.
+   */
+  isBlocked(request: RequestIdentity): boolean {
+    const { seq } = request
+    const session = this.mayUse(request) ? this.#sessions.get(request.session) : null
+    if (session === null || seq <= session.ackedThrough) return false
+    if (session.answers.get(seq) !== undefined) return false
+    let bytes = 0
+    for (const [later, answer] of session.answers) if (later > seq) bytes += answer.length
+    return bytes >= this.#limits.sessionAnswerBytesMax
+  }
+
   /** Whether the session belongs to the sender. */
   mayUse({ session: id, auth, user }: Pick<Request, 'session' | 'auth' | 'user'>): boolean {
     const session = this.#sessions.get(id)

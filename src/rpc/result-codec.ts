@@ -28,7 +28,7 @@ import {
 } from './wire.js'
 
 function encodeOne(message: SubmitCommandResponse): Uint8Array {
-  if (message.voucher !== undefined || message.answer.length === 0)
+  if (message.voucher !== undefined || message.blocked !== undefined || message.answer.length === 0)
     return SubmitCommandResponse.encode(message).finish()
   const out = new Uint8Array(chunkLength(message.answer.length))
   writeChunk(out, 0, 1, message.answer)
@@ -57,7 +57,8 @@ function encodeBatch(message: SubmitCommandsResponse): Uint8Array {
   const rare: (Uint8Array | null)[] = new Array(results.length)
   let total = 0
   results.forEach((result, i) => {
-    const encoded = result.outcome?.$case === 'answer' ? null : Result.encode(result).finish()
+    const isPlain = result.outcome?.$case === 'answer' && result.blocked === undefined
+    const encoded = isPlain ? null : Result.encode(result).finish()
     rare[i] = encoded
     total += chunkLength(encoded === null ? resultLength(result) : encoded.length)
   })

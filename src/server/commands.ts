@@ -8,6 +8,7 @@ import { decodeVersion } from '../consensus/machine-version.js'
 import { impliesEnables, requestProblem } from '../consensus/request-validation.js'
 import type { Command } from '../gen/quorate/v1/quorate.js'
 import { ADMIN_CHANGES_DISABLED } from '../machine/admin-changes.js'
+import { ANSWER_TAG } from '../machine/answers.js'
 import type { CallerCredentials, Identity } from './etcd/users/identity.js'
 import type { ServedNode, ServedRequests } from './served-node.js'
 
@@ -101,4 +102,16 @@ export function toRequest(command: Command, manifest = command.manifest): Reques
     ...(readOnly === true ? { readOnly } : {}),
     ...(impliesEnables(command) ? { enables: true } : {}),
   }
+}
+
+/**
+ * Whether the client has to give a rejected command a new seq. The client cannot deduce that from
+ * its responses, as a lagging node may report the rejection of an earlier copy:
+ * 1. One copy is rejected. Another copy is executed, and its response is lost.
+ * 2. The response to a later seq fills the session, and the client receives it.
+ * 3. The client retries at a node that only now applies the first copy, and gets that rejection.
+ */
+export function needsNewSeq(node: ServedNode, request: Request, answer: Uint8Array): boolean {
+  if (answer[0] !== ANSWER_TAG.Overloaded || request.readOnly === true) return false
+  return node.replica.machine?.isBlocked(request) === true
 }

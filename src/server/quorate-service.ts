@@ -23,7 +23,7 @@ import { quorate } from '../rpc/services.js'
 import { Code, RpcError } from '../rpc/status.js'
 import { type CallContext, type Reservation, type Route, streaming, unary } from '../rpc/types.js'
 import { holdUntilSent, shrunkTo } from '../rpc/work-queue.js'
-import { commandRefusal, toRequest, withUser } from './commands.js'
+import { commandRefusal, needsNewSeq, toRequest, withUser } from './commands.js'
 import { invalid, isInvalid, toRpcError, unavailable } from './errors.js'
 import {
   changeError,
@@ -156,7 +156,8 @@ function proposeCommand(
         (outcome) => {
           if (outcome.type !== 'Answer') return reject(toRpcError(outcome, endpointOf))
           answered(asked, outcome.bytes)
-          resolve({ answer: outcome.bytes })
+          const answer = outcome.bytes
+          resolve(needsNewSeq(node, asked, answer) ? { answer, blocked: true } : { answer })
         },
         way,
       )

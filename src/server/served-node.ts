@@ -18,6 +18,7 @@ export interface ServedNode {
     unavailable(): string | null
     /** Features that the cluster has enabled, as far as this node has applied the log. */
     readonly features: Features
+    readonly machine?: { isBlocked(request: Request): boolean }
     appliedIndex(): number
   }
   readonly requests: ServedRequests

@@ -20,7 +20,7 @@ import type { SubmitOutcome } from '../replica/driver/outcomes.js'
 import { Code, RpcError } from '../rpc/status.js'
 import type { Reservation, ServerStream } from '../rpc/types.js'
 import { shrunkTo, THIS_NODE } from '../rpc/work-queue.js'
-import { commandRefusal, toRequest } from './commands.js'
+import { commandRefusal, needsNewSeq, toRequest } from './commands.js'
 import { invalid, isInvalid, unavailable } from './errors.js'
 import type { Sender, ServedNode } from './served-node.js'
 import { SignedIntake } from './signed-intake.js'
@@ -296,7 +296,9 @@ class SubmitStream {
     const { session, seq } = request
     requests.submit(request, timeoutMs, (outcome) => {
       if (outcome.type === 'Answer') this.#hooks.answered(request, outcome.bytes)
-      const result = { session, seq, outcome: toResult(outcome, this.#node) }
+      const result: Result = { session, seq, outcome: toResult(outcome, this.#node) }
+      if (outcome.type === 'Answer' && needsNewSeq(this.#node, request, outcome.bytes))
+        result.blocked = true
       const part = shrunkTo(reservation, bytesOfResult(result))
       if (part === null) return this.#answer(result)
       this.#flush()

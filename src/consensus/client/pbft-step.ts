@@ -20,7 +20,7 @@ import {
 } from './pbft-state.js'
 import { commandEnded, commandSent, isFull, minimumLatencyMs } from './pbft-window.js'
 import { backoffMs, transferMs } from './retry.js'
-import { beginSession, needsNewSession, nonce, seqEnded } from './session.js'
+import { beginSession, endedThrough, needsNewSession, nonce, seqEnded } from './session.js'
 import {
   type ClientOutcome,
   DEADLINE_PASSED,
@@ -253,12 +253,17 @@ function number(c: PbftClientState, operation: PbftOperation): void {
  * Updates `ackedThrough` in a rejected request, which would otherwise be rejected indefinitely.
  * Both versions may be ordered, but each seq is executed only once.
  */
-function acknowledging(
-  { session, ackedThrough }: PbftClientState,
-  request: Request,
-  out: PbftClientEffect[],
-): Request {
-  if (request.session !== session || request.ackedThrough >= ackedThrough) return request
+function acknowledging(c: PbftClientState, request: Request, out: PbftClientEffect[]): Request {
+  const { session } = request
+  if (session === 0) return request
+  const ackedThrough =
+    session === c.session
+      ? c.ackedThrough
+      : endedThrough(
+          request,
+          [...c.underWay.values()].flatMap((one) => one.request ?? []),
+        )
+  if (request.ackedThrough >= ackedThrough) return request
   assert(ackedThrough < request.seq, 'what waits for an answer is not acknowledged')
   out.push({ type: 'Forget', session, seq: request.seq })
   return { ...request, ackedThrough }

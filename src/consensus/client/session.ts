@@ -4,6 +4,7 @@
  * their stored responses.
  */
 import { nextInt, nextUint32, type RandomState } from '../../base/random.js'
+import type { RequestId } from '../ids.js'
 
 /** How the state machine encodes sessions. Injected, so the client need not import the machine. */
 export interface SessionCodec {
@@ -102,4 +103,15 @@ export function seqEnded(c: SessionState, seq: number, answerBytes: number): voi
     c.beyondBytes -= bytes
     c.ackedThrough = next
   }
+}
+
+/**
+ * Returns what a retry in an abandoned session acknowledges: all seqs before the session's oldest
+ * request in flight. Their responses could otherwise fill the session until the retry's deadline.
+ */
+export function endedThrough({ session, seq }: RequestId, inFlight: Iterable<RequestId>): number {
+  if (session === 0) return 0
+  let oldest = seq
+  for (const other of inFlight) if (other.session === session) oldest = Math.min(oldest, other.seq)
+  return oldest - 1
 }

@@ -32,9 +32,11 @@ export interface Operation {
   readonly payload: Uint8Array
   /** When the operation times out, in ms on the clock of the Tick inputs. */
   readonly deadline: number
-  /** The session and seq are 0 until the first attempt, and then the same for all attempts. */
+  /** The session and seq are 0 until the first attempt. They change only if the seq is blocked. */
   session: number
   seq: number
+  /** The last attempt with a blocked seq, or 0. */
+  blockedAttempt: number
   attempt: Attempt | null
   /** The attempts that may have been appended. While any remain, a failure is indeterminate. */
   unknown: number[]
@@ -98,7 +100,8 @@ export type ClientInput =
 
 /** The result of one attempt, reported by the node or the transport. */
 export type ReplyOutcome =
-  | { readonly type: 'Answer'; readonly bytes: Uint8Array }
+  /** `isBlocked`: later responses fill the session, so this seq was not and cannot be executed. */
+  | { readonly type: 'Answer'; readonly bytes: Uint8Array; readonly isBlocked?: true }
   | { readonly type: 'NotLeader'; readonly leader: NodeId | null }
   | { readonly type: 'Overloaded'; readonly reason: string }
   | { readonly type: 'Indeterminate'; readonly reason: string }

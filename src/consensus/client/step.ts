@@ -1,6 +1,6 @@
 /**
- * The Raft client's protocol. A command gets its session and seq once and keeps them in all
- * attempts, so it is executed once, whichever nodes receive it. An attempt without a definite
+ * The Raft client's protocol. A command keeps its session and seq in all attempts that can be
+ * executed, so it is executed once, whichever nodes receive it. An attempt without a definite
  * rejection may have been appended. Its outcome is then Indeterminate, not Failed (PROTOCOL 2).
  */
 import { assert, unreachable } from '../../base/assert.js'
@@ -8,7 +8,7 @@ import { nextInt } from '../../base/random.js'
 import type { Request } from '../contract.js'
 import type { NodeId } from '../ids.js'
 import { backoffMs, transferMs } from './retry.js'
-import { beginSession, needsNewSession, nonce, seqEnded } from './session.js'
+import { beginSession, endedThrough, needsNewSession, nonce, seqEnded } from './session.js'
 import {
   type Attempt,
   type ClientEffect,
@@ -82,6 +82,7 @@ function newOperation(
     deadline,
     session: 0,
     seq: 0,
+    blockedAttempt: 0,
     attempt: null,
     unknown: [],
     failures: 0,
@@ -138,9 +139,10 @@ function sendCommand(c: ClientState, operation: Operation, out: ClientEffect[]):
   operation.attempt = attempt
   const { to, number, timeoutMs } = attempt
   const { id, session, seq, payload: command, deadline } = operation
-  // A retry in an abandoned session acknowledges nothing, as `ackedThrough` is the new session's.
   const isOurs = session !== 0 && session === c.session
-  const ackedThrough = isOurs ? Math.min(c.ackedThrough, seq - 1) : 0
+  const ackedThrough = isOurs
+    ? Math.min(c.ackedThrough, seq - 1)
+    : endedThrough(operation, c.underWay.values())
   const inSession = { session, seq, ackedThrough, command }
   const request: Request = operation.kind === 'enable' ? { ...inSession, enables: true } : inSession
   out.push({ type: 'SendCommand', to, attempt: number, id, request, deadline, timeoutMs })
@@ -203,7 +205,11 @@ function onReply(
   const { outcome } = reply
   const current = operation.attempt?.number === reply.attempt ? operation.attempt : null
   if (outcome.type === 'Answer') {
+    // A copy with a blocked seq is rejected as expired once that seq is acknowledged.
+    const isObsolete = reply.attempt <= operation.blockedAttempt
+    if (isObsolete && c.options.session.refused(outcome.bytes) !== null) return
     if (onAnswer(c, operation, outcome.bytes, current, out)) return
+    if (outcome.isBlocked === true && current !== null) releaseSeq(c, operation, current)
   }
   // `definite`: this attempt was certainly not appended, even if its response arrives late. A
   // rejection by the state machine does not prove that, as this can happen:
@@ -227,6 +233,19 @@ function onReply(
   // Skip a retry that has no time to commit. It would waste the link, with an unknown outcome.
   if (operation.deadline - operation.retryAt < Math.min(copyMs, c.options.attemptTimeoutMs))
     operation.retryAt = operation.deadline
+}
+
+/**
+ * Ends a blocked seq, so that the next attempt takes a new one. Otherwise:
+ * 1. Seq 1 is redirected or lost. Seq 2 overtakes it, and its response fills the session.
+ * 2. Seq 1 is rejected until seq 2 is acknowledged, which has to wait until seq 1 has ended.
+ * 3. All commands of the session wait for the deadline of seq 1.
+ */
+function releaseSeq(c: ClientState, operation: Operation, attempt: Attempt): void {
+  if (operation.session === c.session) seqEnded(c, operation.seq, 0)
+  operation.session = 0
+  operation.seq = 0
+  operation.blockedAttempt = attempt.number
 }
 
 /** Handles the state machine's response. Returns whether it ended the operation. */

@@ -143,6 +143,23 @@ describe('exactly once', () => {
     expect(ask(s, 5, 1)).toBe('6')
   })
 
+  test('a seq is blocked only if it is unexecuted and later responses fill the session', {
+    tags: 'slow',
+  }, () => {
+    const { counter, machine, open, ask } = start()
+    const session = open()
+    const blocked = () => [1, 2, 3, 4, 5, 6, 7].filter((seq) => machine.isBlocked({ session, seq }))
+    ask(session, 3, 1)
+    counter.padding = MACHINE_LIMITS.sessionAnswerBytesMax / 2
+    ask(session, 4)
+    expect(blocked()).toEqual([])
+    ask(session, 6)
+    expect(blocked()).toEqual([2])
+    expect(machine.isBlocked({ session, seq: 2, user: 'other' })).toBe(false)
+    expect([ask(session, 2, 1), ask(session, 2, 4)]).toEqual(['Overloaded', 'SessionExpired'])
+    expect(ask(session, 5, 4)).toBe('4')
+  })
+
   test('the bytes of unacknowledged answers still count after a snapshot is restored', {
     tags: 'slow',
   }, () => {

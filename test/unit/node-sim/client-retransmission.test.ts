@@ -1,6 +1,6 @@
 /** Clients add no copies to a link that is only slow, and still retransmit what is lost. */
 import { describe, expect, it } from 'vitest'
-import { EtcdClient } from '../../../src/client/index.js'
+import { EtcdClient, op } from '../../../src/client/index.js'
 import { openTables, table } from '../../../src/tables/index.js'
 import { LAN, played, type Scene, sleep, timed } from './client-scene.js'
 
@@ -43,6 +43,28 @@ describe.each(['unary', 'stream'] as const)('a Raft client with %s commands', SL
         kind: 'Overloaded',
       })
       expect(scene.sentBytes / 100_000).toBeLessThan(7)
+    }))
+
+  it('executes a command once after a later response has filled its session', () =>
+    played({ memoryBytes: 2 ** 30 }, async (scene) => {
+      const client = await scene.client({ transport })
+      await client.put('large', new Uint8Array(1_000_000))
+      const { requests } = scene.leader.node!
+      const submit = requests.submit.bind(requests)
+      let hasFilled = false
+      requests.submit = (request, timeoutMs, done, ...rest) => {
+        if (request.seq === 2 && !hasFilled) return done({ type: 'Overloaded', reason: 'busy' })
+        submit(request, timeoutMs, done, ...rest)
+        hasFilled ||= request.seq === 3
+      }
+      const success = [op.put('filled', ''), ...Array.from({ length: 17 }, () => op.get('large'))]
+      await Promise.all([
+        client.put('overtaken', ''),
+        client.txn({ compare: [], success, failure: [] }),
+        client.put('behind', ''),
+      ])
+      for (const key of ['overtaken', 'filled', 'behind'])
+        expect(Number((await client.get(key))?.version)).toBe(1)
     }))
 
   it('leaves a lost leader within a second despite a backlog', () =>

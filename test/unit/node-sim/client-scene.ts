@@ -1,11 +1,11 @@
 /** A running cluster in simulated time, and clients whose traffic is recorded. */
+import { dialEndpoint } from '../../../src/client/dial.js'
 import { Client, type ClientOptions, EtcdClient } from '../../../src/client/index.js'
 import { PROBE } from '../../../src/client/liveness.js'
 import { STATUS } from '../../../src/client/methods.js'
 import { type Cluster, ROOT } from '../../../src/node-sim/cluster.js'
 import type { Member } from '../../../src/node-sim/member.js'
 import type { Plan } from '../../../src/node-sim/plan.js'
-import { connect } from '../../../src/rpc/channel.js'
 import type { Channel } from '../../../src/rpc/types.js'
 import { simulated } from './simulated.js'
 
@@ -90,7 +90,7 @@ export class Scene {
       }
       return socket
     }
-    const channel = connect(endpoint, {}, { network: { dial: counted } })
+    const channel = dialEndpoint(endpoint, { network: { dial: counted } })
     const [unary, stream] = [channel.unary.bind(channel), channel.stream.bind(channel)]
     const note = (path: string) => this.sent.push({ endpoint, path, at: performance.now() })
     channel.unary = (method, ...rest) => {
@@ -111,14 +111,17 @@ export class Scene {
 }
 
 export function played(
-  plan: Partial<Plan>,
+  { memoryBytes, ...plan }: Partial<Plan> & { readonly memoryBytes?: number },
   script: (scene: Scene) => Promise<void>,
 ): Promise<void> {
   const { protocol = 'raft', members = protocol === 'raft' ? 3 : 4 } = plan
   const timing = { electionTimeoutMs: 1_000, heartbeatMs: 100, tickMs: 20 }
   const plain = { nameLength: 0, syncMs: 1, hasPriorities: false, timing, network: LAN }
   return simulated({ ...plain, load: 'light', protocol, members, ...plan }, async (cluster) => {
-    for (const member of cluster.members) member.start()
+    for (const member of cluster.members) {
+      member.memoryBytes = memoryBytes ?? member.memoryBytes
+      member.start()
+    }
     await sleep(4_000)
     const leader = cluster.members.find(({ node }) => node?.status.numbers().isLeader)
     await script(new Scene(cluster, leader!))

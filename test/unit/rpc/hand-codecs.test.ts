@@ -61,7 +61,8 @@ const outcome = fc.oneof(
   fc.record({ $case: fc.constantFrom('overloaded', 'indeterminate', 'invalid'), value: reason }),
   fc.constant(undefined),
 )
-const result = fc.record({ session: number, seq: number, outcome })
+const blocked = fc.option(fc.boolean(), { nil: undefined, freq: 2 })
+const result = fc.record({ session: number, seq: number, outcome, blocked })
 const vouchedAnswer = fc.record({
   session: number,
   seq: number,
@@ -108,7 +109,7 @@ describe('the fast encoders write the same bytes as the generated ones', () => {
     same(messages, SubmitCommandRequest, submitCommandRequestCodec)
   })
   test('for SubmitCommandResponse', () => {
-    same(fc.record({ answer: bytes }), SubmitCommandResponse, submitCommandResponseCodec)
+    same(fc.record({ answer: bytes, blocked }), SubmitCommandResponse, submitCommandResponseCodec)
   })
   test('for SubmitCommandsRequest', () => {
     same(commandBatch, SubmitCommandsRequest, commandBatchCodec)

@@ -115,7 +115,14 @@ export interface SubmitCommandResponse {
     | DeleteResult
     | undefined;
   /** The state machine's result. For the key-value store, it is the response of etcd's API without a status byte. */
-  raw?: Uint8Array | undefined;
+  raw?:
+    | Uint8Array
+    | undefined;
+  /**
+   * Over Raft, set with the answer 4 if the answers to later commands fill the session. No copy of the command was or
+   * will be executed. Send it with a new `seq`, and acknowledge the old one.
+   */
+  blocked?: boolean | undefined;
 }
 
 /** Stores a value under a key. The key must not be empty. */
@@ -219,6 +226,8 @@ export interface Result {
     /** The command was not executed, and the same request would fail again. */
     { $case: "invalid"; value: Invalid }
     | undefined;
+  /** The same meaning as in SubmitCommandResponse. */
+  blocked?: boolean | undefined;
 }
 
 export interface NotLeader {
@@ -998,6 +1007,7 @@ function createBaseSubmitCommandResponse(): SubmitCommandResponse {
     get: undefined,
     delete: undefined,
     raw: undefined,
+    blocked: undefined,
   };
 }
 
@@ -1020,6 +1030,9 @@ export const SubmitCommandResponse: MessageFns<SubmitCommandResponse> = {
     }
     if (message.raw !== undefined) {
       writer.uint32(50).bytes(message.raw);
+    }
+    if (message.blocked !== undefined) {
+      writer.uint32(56).bool(message.blocked);
     }
     return writer;
   },
@@ -1083,6 +1096,14 @@ export const SubmitCommandResponse: MessageFns<SubmitCommandResponse> = {
             }
 
             message.raw = reader.bytes();
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.blocked = reader.bool();
             continue;
           }
         }
@@ -1702,7 +1723,7 @@ export const VouchedAnswer: MessageFns<VouchedAnswer> = {
 };
 
 function createBaseResult(): Result {
-  return { session: 0, seq: 0, outcome: undefined };
+  return { session: 0, seq: 0, outcome: undefined, blocked: undefined };
 }
 
 export const Result: MessageFns<Result> = {
@@ -1729,6 +1750,9 @@ export const Result: MessageFns<Result> = {
       case "invalid":
         Invalid.encode(message.outcome.value, writer.uint32(58).fork()).join();
         break;
+    }
+    if (message.blocked !== undefined) {
+      writer.uint32(64).bool(message.blocked);
     }
     return writer;
   },
@@ -1800,6 +1824,14 @@ export const Result: MessageFns<Result> = {
             }
 
             message.outcome = { $case: "invalid", value: Invalid.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.blocked = reader.bool();
             continue;
           }
         }

@@ -55,6 +55,11 @@ function client(options: Partial<ClientOptions> = {}) {
         outcome: { type: 'Answer', bytes: bytes(outcome) },
       })
     },
+    blocked: (sent: ClientEffect | undefined) => {
+      const { id, attempt } = sentOf(sent)
+      const outcome = { type: 'Answer', bytes: bytes('overloaded'), isBlocked: true } as const
+      return step({ type: 'Reply', id, attempt, outcome })
+    },
     notLeader: (sent: ClientEffect | undefined, leader: string | null) => {
       const { id, attempt } = sentOf(sent)
       return step({ type: 'Reply', id, attempt, outcome: { type: 'NotLeader', leader } })
@@ -177,6 +182,19 @@ describe('sessions', () => {
     },
   )
 
+  it('that were replaced still acknowledge what ended, up to the first command that has not', () => {
+    const k = withSession()
+    const [second, third, fourth] = [2, 3, 4].map((id) => k.command(id)[0])
+    k.answer(second, 'x'.repeat(1_000))
+    k.answer(k.command(5)[0], 'session 12')
+    k.answer(k.first, 'x')
+    for (const sent of [third, fourth]) k.answer(sent, 'overloaded')
+    expect(k.tick(50)).toMatchObject([
+      { request: { session: 9, seq: 3, ackedThrough: 2 } },
+      { request: { session: 9, seq: 4, ackedThrough: 2 } },
+    ])
+  })
+
   it('that expired after an attempt without an answer leave the command indeterminate', () => {
     const k = withSession()
     const [retry] = k.unclear(k.first)
@@ -264,6 +282,43 @@ describe('retries', () => {
     const k = withSession()
     expect(doneOf(k.answer(k.first, 'overloaded'))).toEqual([])
     expect(k.tick(80)).toMatchObject([{ id: 1, request: { seq: 1 } }])
+  })
+})
+
+describe('a command whose session is filled by a later response', () => {
+  function overtaken() {
+    const k = withSession()
+    k.answer(k.command(2)[0], 'x'.repeat(1_000))
+    return k
+  }
+
+  it('takes a new seq if a node reports it as blocked, and acknowledges the old one', () => {
+    const k = overtaken()
+    k.blocked(k.first)
+    expect(k.tick(50)).toMatchObject([{ id: 1, request: { session: 9, seq: 3, ackedThrough: 2 } }])
+  })
+
+  it('keeps its seq after a plain rejection, which may be that of an earlier copy', () => {
+    const k = overtaken()
+    k.answer(k.first, 'overloaded')
+    expect(k.tick(50)).toMatchObject([{ id: 1, request: { session: 9, seq: 1 } }])
+  })
+
+  it('moves to the new session, and acknowledges nothing there', () => {
+    const k = overtaken()
+    k.answer(k.command(3)[0], 'session 12')
+    k.blocked(k.first)
+    expect(k.tick(50)).toMatchObject([{ id: 1, request: { session: 12, seq: 2, ackedThrough: 0 } }])
+  })
+
+  it('ignores late rejections of its old seq', () => {
+    const k = overtaken()
+    k.blocked(k.unclear(k.first)[0])
+    const [moved] = k.tick(50)
+    expect([...k.blocked(k.first), ...k.answer(k.first, 'expired')]).toEqual([])
+    const [again] = k.unclear(moved)
+    expect(again).toMatchObject({ request: { session: 9, seq: 3 } })
+    expect(doneOf(k.answer(again, 'x'))).toMatchObject([{ id: 1, outcome: { type: 'Answer' } }])
   })
 })
 

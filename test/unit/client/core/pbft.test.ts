@@ -313,6 +313,18 @@ describe('results', () => {
     expect(b.done.get(2)).toEqual({ type: 'Answer', text: 'yes' })
   })
 
+  it('of a replaced session are acknowledged by the next attempt in that session', () => {
+    const b = new Bench().opened()
+    const first = b.last.request
+    const [second, third] = [b.command(2), b.command(3)]
+    for (const id of ['n1', 'n2']) b.ok(id, second, 'x'.repeat(1_000))
+    expect(b.command(4).session).toBe(0)
+    for (const id of ['n1', 'n2']) b.ok(id, first, 'yes')
+    for (const id of ['n1', 'n2']) b.reply(id, third, encodeAnswer({ type: 'Overloaded' }))
+    b.later(500)
+    expect(b.last.request).toEqual({ ...third, ackedThrough: second.seq })
+  })
+
   it('of an expired session, confirmed by f+1, are Indeterminate, because it may have been ordered twice', () => {
     for (const twice of [false, true]) {
       const b = new Bench().opened()
