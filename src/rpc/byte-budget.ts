@@ -17,6 +17,8 @@ export class ByteBudget {
   #left: number
   readonly #onReserved: (bytes: number) => void
   #wasExceeded = false
+  /** The number of calls that hold each large message. */
+  readonly #holders = new Map<Uint8Array, number>()
 
   /**
    * `onReserved` is called with the size of each reservation. Released buffers stay in memory until
@@ -47,6 +49,28 @@ export class ByteBudget {
     if (total <= TINY_RESPONSE_BYTES_MAX) return this.reserve(bytes, Number.POSITIVE_INFINITY)
     const isSmall = total <= SMALL_RESPONSE_BYTES_MAX
     return this.reserve(bytes, isSmall ? SMALL_RESPONSES_SHARE * this.#bytesMax : 0)
+  }
+
+  /**
+   * Reserves like `reserveResponse`, but only once for a large message that several calls send, such
+   * as a PBFT reply to all instances with one key.
+   */
+  reserveMessage(message: Uint8Array, queuedBytes = 0): boolean {
+    if (message.length <= SMALL_RESPONSE_BYTES_MAX)
+      return this.reserveResponse(message.length, queuedBytes)
+    const holders = this.#holders.get(message) ?? 0
+    if (holders === 0 && !this.reserve(message.length)) return false
+    this.#holders.set(message, holders + 1)
+    return true
+  }
+
+  releaseMessage(message: Uint8Array): void {
+    if (message.length > SMALL_RESPONSE_BYTES_MAX) {
+      const others = (this.#holders.get(message) ?? 1) - 1
+      if (others > 0) return void this.#holders.set(message, others)
+      this.#holders.delete(message)
+    }
+    this.release(message.length)
   }
 
   /** Reserves the bytes, or returns false if that exceeds the budget by over `extraBytes`. */

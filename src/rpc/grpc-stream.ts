@@ -105,7 +105,7 @@ export class GrpcStream<In, Out> implements ServerStream<In, Out>, ClientStream<
       this.fail(new RpcError(Code.RESOURCE_EXHAUSTED, 'the reader is too slow'))
       return true
     }
-    if (this.#options.budget?.reserveResponse(size, unreservedBytes) === false) {
+    if (this.#options.budget?.reserveMessage(outgoing.bytes, unreservedBytes) === false) {
       this.fail(tooManyUnread())
       return true
     }
@@ -123,7 +123,7 @@ export class GrpcStream<In, Out> implements ServerStream<In, Out>, ClientStream<
     // against the streams' budget. Over PBFT, it may not even have asked for the message.
     const check = (): void => {
       if (!reservation.isContended()) return
-      if (this.#options.budget?.reserve(sizeOf(outgoing)) !== false) this.#unreserve(outgoing)
+      if (this.#options.budget?.reserveMessage(outgoing.bytes) !== false) this.#unreserve(outgoing)
       else if (++checks >= CONTENDED_CHECKS_MAX) this.fail(tooManyUnread())
     }
     const timer = setInterval(check, CONTENDED_CHECK_MS).unref()
@@ -232,9 +232,8 @@ export class GrpcStream<In, Out> implements ServerStream<In, Out>, ClientStream<
   /** Frees the memory of messages that were sent or dropped. */
   #left(messages: readonly OutgoingMessage[]): void {
     for (const message of messages) {
-      const size = sizeOf(message)
-      this.#queuedBytes -= size
-      if (!this.#unreserve(message)) this.#options.budget?.release(size)
+      this.#queuedBytes -= sizeOf(message)
+      if (!this.#unreserve(message)) this.#options.budget?.releaseMessage(message.bytes)
     }
   }
 
