@@ -178,7 +178,8 @@ function admitStream(
       if (!(error instanceof RpcError)) throw error
       return fail(error)
     }
-    const closing = streams !== null && asksForLeader(context) ? streams.watch(own) : {}
+    const needsLeader = door.rules.outlastsLeader !== true && asksForLeader(context)
+    const closing = streams !== null && needsLeader ? streams.watch(own) : {}
     const stream = wrapStream(
       own,
       door.trail === undefined ? closing : { fail, refused, ...closing },

@@ -30,6 +30,8 @@ export interface MethodRules {
   readonly isOwn?: true
   /** A serializable request of this method is served by learners too, and without a leader. */
   readonly maySerialize?: true
+  /** A stream of this method needs a leader only to start, and continues without one. */
+  readonly outlastsLeader?: true
   /** The method changes users, roles or members, and is audited. */
   readonly isChange?: true
   /**
@@ -56,7 +58,7 @@ function rows<S extends Record<string, { readonly path: string }>>(
 export const RULES: ReadonlyMap<string, MethodRules> = new Map([
   ...rows(etcdKv, {
     range: { ...RIGHTS, maySerialize: true },
-    rangeStream: RIGHTS,
+    rangeStream: { ...RIGHTS, outlastsLeader: true },
     put: RIGHTS,
     deleteRange: RIGHTS,
     txn: RIGHTS,

@@ -46,6 +46,21 @@ describe('a PBFT replica', { tags: 'slow' }, () => {
     }),
   )
 
+  it('finishes a range stream after it has lost its quorum', () =>
+    played(PBFT, async (scene) => {
+      const client = new EtcdClient({ ...scene.options(), endpoints: [scene.follower.endpoint] })
+      for (let i = 0; i < 24; i++) await client.put(`large/${i}`, new Uint8Array(500_000))
+      let keys = 0
+      for await (const { kvs } of client.rangeStream('large/', { prefix: true })) {
+        if (keys === 0) {
+          for (const one of scene.cluster.members) if (one !== scene.follower) one.kill('process')
+          await sleep(10_000)
+        }
+        keys += kvs.length
+      }
+      expect(keys).toBe(24)
+    }))
+
   it('keeps its watches while one other replica is down', () =>
     played(PBFT, async (scene) => {
       await scene.watch(scene.follower)
