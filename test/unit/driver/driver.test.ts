@@ -1,4 +1,5 @@
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
+import { AdmissionControl } from '../../../src/replica/driver/admission.js'
 import { DEFAULT_LIMITS } from '../../../src/replica/driver/limits.js'
 import type { SubmitOutcome } from '../../../src/replica/driver/outcomes.js'
 import type { DecodeBudget } from '../../../src/replica/driver/setup.js'
@@ -724,6 +725,7 @@ describe('a closed connection', () => {
 
 describe('a reconnection', () => {
   it('is reported once, and only if it is to the same leader', () => {
+    const reconnected = vi.spyOn(AdmissionControl.prototype, 'reconnected')
     let connected = 'n2'
     const h = harness({ isConnected: (to) => to === connected })
     const steps = [
@@ -743,5 +745,6 @@ describe('a reconnection', () => {
       return h.core.inputs.splice(0).filter((input) => 'isReconnected' in input).length
     })
     expect(reports).toEqual([0, 0, 1, 0, 0, 0])
+    expect(reconnected).toHaveBeenCalledOnce()
   })
 })

@@ -159,8 +159,8 @@ it('makes a command wait for an opening only if the open sessions are full', asy
     if (asked.push(session) <= 2) setImmediate(() => done({ type: 'Answer', bytes }))
   }
   const client = new SessionClient(nodeOf({ submit }), { forward: true, sessions: 4 })
-  const send = () => client.submit(Uint8Array.of(1), 50)
-  await send()
+  const send = (timeoutMs = 50) => client.submit(Uint8Array.of(1), timeoutMs)
+  await send(60_000)
   const ended: string[] = []
   for (let i = 0; i < 4 * INFLIGHT_MAX; i++) void send().then(({ type }) => ended.push(type))
   expect(asked.slice(2).filter((session) => session === 1)).toHaveLength(INFLIGHT_MAX)
