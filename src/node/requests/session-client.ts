@@ -196,7 +196,7 @@ export class SessionClient implements EtcdBackend {
   }
 
   /**
-   * Returns the least busy open session, and opens another in the background unless it is idle.
+   * Returns the least busy open session. If even that one is busy, opens another in the background.
    * A command that waits for an opening needs two commits, which may be too slow during a fault.
    */
   #nextLane(now: number): Lane {
