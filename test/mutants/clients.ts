@@ -4,7 +4,7 @@ import type { Bugs } from './support/mutant.js'
 export const BUGS: Bugs = {
   'client-deadline-told-as-failure': {
     file: 'consensus/client/step.ts',
-    find: "operation.kind === 'query' || (operation.unknown.length === 0 && operation.attempt === null)",
+    find: "operation.kind === 'query' || !mayBeAppended(operation)",
     replace: "operation.kind === 'query' || operation.attempt === null",
     why: 'A client reports a command as failed at its deadline, although an earlier attempt may still be executed.',
     caughtBy: { mode: 'raft' },

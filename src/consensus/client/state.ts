@@ -5,6 +5,7 @@
 import { type RandomState, seededRandom } from '../../base/random.js'
 import type { Request } from '../contract.js'
 import type { NodeId } from '../ids.js'
+import { newPacing, type Pacing } from './pacing.js'
 import { noSession, type SessionCodec, type SessionState } from './session.js'
 
 export interface ClientOptions {
@@ -32,6 +33,7 @@ export interface Operation {
   readonly payload: Uint8Array
   /** When the operation times out, in ms on the clock of the Tick inputs. */
   readonly deadline: number
+  readonly timeoutMs: number
   /** The session and seq are 0 until the first attempt. They change only if the seq is blocked. */
   session: number
   seq: number
@@ -70,6 +72,7 @@ export interface ClientState extends SessionState {
   opening: SessionOpening | null
   readonly underWay: Map<number, Operation>
   queue: Operation[]
+  readonly pacing: Pacing
 }
 
 export type ClientInput =
@@ -157,5 +160,6 @@ export function newClient(options: ClientOptions): ClientState {
     opening: null,
     underWay: new Map(),
     queue: [],
+    pacing: newPacing(),
   }
 }

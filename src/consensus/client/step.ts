@@ -7,6 +7,7 @@ import { assert, unreachable } from '../../base/assert.js'
 import { nextInt } from '../../base/random.js'
 import type { Request } from '../contract.js'
 import type { NodeId } from '../ids.js'
+import { isPaced, isShedding, isStale, succeeded, timedOut, windowBytes } from './pacing.js'
 import { backoffMs, transferMs } from './retry.js'
 import { beginSession, endedThrough, needsNewSession, nonce, seqEnded } from './session.js'
 import {
@@ -38,13 +39,13 @@ export function stepClient(c: ClientState, input: ClientInput): ClientEffect[] {
   const out: ClientEffect[] = []
   switch (input.type) {
     case 'Command':
-      start(c, newOperation(input.id, 'command', input.command, input.deadline), out)
+      start(c, newOperation(c, input.id, 'command', input.command, input.deadline), out)
       break
     case 'Enable':
-      start(c, newOperation(input.id, 'enable', input.command, input.deadline), out)
+      start(c, newOperation(c, input.id, 'enable', input.command, input.deadline), out)
       break
     case 'Query':
-      start(c, newOperation(input.id, 'query', input.query, input.deadline), out)
+      start(c, newOperation(c, input.id, 'query', input.query, input.deadline), out)
       break
     case 'Reply':
       if (input.id === OPENING) onOpened(c, input.attempt, input.outcome)
@@ -60,6 +61,7 @@ export function stepClient(c: ClientState, input: ClientInput): ClientEffect[] {
       assert(input.now >= c.now, 'the clock is monotonic')
       c.now = input.now
       expire(c, input.inFlight, out)
+      if (isShedding(c.pacing, c.now)) shed(c, out)
       break
     default:
       unreachable(input)
@@ -69,6 +71,7 @@ export function stepClient(c: ClientState, input: ClientInput): ClientEffect[] {
 }
 
 function newOperation(
+  c: ClientState,
   id: number,
   kind: Operation['kind'],
   payload: Uint8Array,
@@ -80,6 +83,7 @@ function newOperation(
     kind,
     payload,
     deadline,
+    timeoutMs: deadline - c.now,
     session: 0,
     seq: 0,
     blockedAttempt: 0,
@@ -109,11 +113,25 @@ function advance(c: ClientState, out: ClientEffect[]): void {
     c.underWay.set(operation.id, operation)
   }
   if (started > 0) c.queue = c.queue.slice(started)
+  let freeBytes: number | null = null
   for (const operation of c.underWay.values()) {
     if (operation.attempt !== null || operation.retryAt > c.now) continue
     if (operation.kind === 'query') sendQuery(c, operation, out)
-    else sendCommand(c, operation, out)
+    else if (!isPaced(operation.payload)) sendCommand(c, operation, out)
+    else {
+      freeBytes ??= freeWindowBytes(c)
+      if (freeBytes <= 0) continue
+      freeBytes -= operation.payload.length
+      sendCommand(c, operation, out)
+    }
   }
+}
+
+function freeWindowBytes(c: ClientState): number {
+  let bytes = windowBytes(c.pacing)
+  for (const { attempt, payload } of c.underWay.values())
+    if (attempt !== null) bytes -= payload.length
+  return bytes
 }
 
 function sendQuery(c: ClientState, operation: Operation, out: ClientEffect[]): void {
@@ -275,6 +293,7 @@ function onAnswer(
   }
   if (current !== null && operation.session === c.session)
     c.sessionAliveAt = Math.max(c.sessionAliveAt, current.sentAt)
+  succeeded(c.pacing, operation.payload.length, c.now)
   finish(c, operation, { type: 'Answer', bytes }, out)
   return true
 }
@@ -339,6 +358,7 @@ function expire(
   for (const operation of c.underWay.values()) {
     const { attempt } = operation
     if (operation.deadline <= c.now) {
+      if (operation.kind !== 'query' && hasBacklog(c)) timedOut(c.pacing, operation, c.now)
       giveUp(c, operation, out)
       continue
     }
@@ -351,13 +371,32 @@ function expire(
   c.queue = c.queue.filter((operation) => operation.deadline > c.now)
 }
 
+/** Fails the waiting commands that have little time left, and were certainly not executed. */
+function shed(c: ClientState, out: ClientEffect[]): void {
+  const isKept = (one: Operation): boolean =>
+    one.kind === 'query' || mayBeAppended(one) || !isStale(c.pacing, one, c.now)
+  for (const operation of [...c.underWay.values(), ...c.queue]) {
+    if (isKept(operation)) continue
+    c.pacing.missedAt = c.now
+    finish(c, operation, { type: 'Failed', reason: QUEUE_FULL }, out)
+  }
+  c.queue = c.queue.filter(isKept)
+}
+
+function hasBacklog(c: ClientState): boolean {
+  return c.queue.length > 0 || freeWindowBytes(c) <= 0
+}
+
+function mayBeAppended({ unknown, attempt }: Operation): boolean {
+  return unknown.length > 0 || attempt !== null
+}
+
 export function isOverdue({ sentAt, timeoutMs }: Attempt, now: number): boolean {
   return sentAt + timeoutMs <= now
 }
 
 function giveUp(c: ClientState, operation: Operation, out: ClientEffect[]): void {
-  const known =
-    operation.kind === 'query' || (operation.unknown.length === 0 && operation.attempt === null)
+  const known = operation.kind === 'query' || !mayBeAppended(operation)
   const type = known ? 'Failed' : 'Indeterminate'
   finish(c, operation, { type, reason: DEADLINE_PASSED }, out)
 }

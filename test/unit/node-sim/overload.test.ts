@@ -79,6 +79,8 @@ describe('on a saturated link', { tags: ['slow'] }, () => {
     ['a leader stays while its followers sync for over an election timeout', 'raft', 118000125],
     ['a large retry without enough time does not block the link', 'raft', 118000144],
     ['a large retry on a stream does not block it either', 'raft', 118000152],
+    ['a Raft client keeps its backlog out of its calls', 'raft', 5100058],
+    ['a Raft client keeps its backlog out of its stream', 'raft', 5100068],
     ['a PBFT client keeps its backlog from the backups', 'pbft', 113000025],
     ['backups do not send a busy primary their large requests twice', 'pbft', 118000052],
     ['a broadcast request is not ordered again while it is applied', 'pbft', 118000064],

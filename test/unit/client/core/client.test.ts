@@ -6,6 +6,7 @@ import {
   type ClientOptions,
   newClient,
   OPENING,
+  QUEUE_FULL,
 } from '../../../../src/consensus/client/state.js'
 import { isIdle, stepClient } from '../../../../src/consensus/client/step.js'
 
@@ -392,5 +393,69 @@ describe('limits', () => {
     expect(k.command(3)).toEqual([])
     expect(k.command(4)).toMatchObject([{ type: 'Done', outcome: { type: 'Failed' } }])
     expect(k.answer(k.first, 'x')).toMatchObject([{ type: 'Done', id: 1 }, { id: 3 }])
+  })
+})
+
+describe('a backlog', () => {
+  const MIB = 1024 * 1024
+  const large = (k, id, deadline = 10_000) =>
+    k.step({ type: 'Command', id, command: new Uint8Array(MIB), deadline })
+  const sentIds = (effects) => effects.filter((e) => e.type !== 'Done').map((e) => e.id)
+  const shedIds = (effects) =>
+    doneOf(effects)
+      .filter(({ outcome }) => outcome.type === 'Failed' && outcome.reason === QUEUE_FULL)
+      .map((e) => e.id)
+
+  it('of large commands waits for the send window, which grows with the throughput', () => {
+    const k = withSession({ inflightMax: 64 })
+    k.answer(k.first, 'x')
+    let sent = Array.from({ length: 30 }, (_, i) => large(k, i + 2)).flat()
+    expect(sentIds(sent)).toEqual([2, 3, 4, 5])
+    expect(sentIds([...k.command(40), ...k.query(41)])).toEqual([40, 41])
+    sent = sent.flatMap((one) => k.answer(one, 'x'))
+    expect(sentIds(sent)).toEqual([6, 7, 8, 9, 10, 11])
+  })
+
+  /** Commands 2 and 3 are in flight, and 2 times out at 5,000. Commands 4 to 8 wait. */
+  function backlogged() {
+    const k = withSession({ inflightMax: 2, queuedMax: 8, attemptTimeoutMs: 60_000 })
+    k.answer(k.first, 'x')
+    k.command(2, 5_000)
+    const [third] = k.command(3, 6_000)
+    k.tick(1_000)
+    for (const id of [4, 5]) k.command(id, 6_000)
+    k.query(6, 6_000)
+    k.command(7, 8_000)
+    k.tick(4_000)
+    k.command(8, 9_000)
+    k.tick(4_900)
+    return { ...k, third }
+  }
+
+  it('loses its stale commands when one times out while others succeed', () => {
+    const k = backlogged()
+    expect(sentIds(k.answer(k.third, 'x'))).toEqual([4])
+    expect(shedIds(k.tick(4_999))).toEqual([])
+    const effects = k.tick(5_000)
+    // Command 4 may be executed, 6 is a query, and 7 and 8 have enough time.
+    expect(shedIds(effects)).toEqual([5])
+    expect(sentIds(effects)).toEqual([6])
+    expect(shedIds(k.tick(5_600))).toEqual([7])
+    // Nothing has succeeded for a second.
+    expect(shedIds(k.tick(7_000))).toEqual([])
+  })
+
+  it('is kept through an outage', () => {
+    const k = backlogged()
+    const effects = k.tick(5_000)
+    expect(shedIds([...effects, ...k.answer(k.third, 'x'), ...k.tick(5_010)])).toEqual([])
+  })
+
+  it('is needed for shedding: a timeout alone ends no other command', () => {
+    const k = withSession({ attemptTimeoutMs: 60_000, backoffMsMin: 400, backoffMsMax: 400 })
+    k.answer(k.first, 'x')
+    k.command(2, 100)
+    k.notLeader(k.command(3, 120)[0], null)
+    expect(doneOf(k.tick(100)).map((e) => e.id)).toEqual([2])
   })
 })
