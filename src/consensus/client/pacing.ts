@@ -4,46 +4,19 @@
  * 1. The application starts commands faster than they complete, and they queue in the transport.
  * 2. Each command reaches the leader just before its deadline.
  * 3. The link and the cluster stay busy, but no command succeeds.
+ *
+ * It acts only after a timeout. A permanent window would slow bursts, and reorder a stream.
  */
 import { PROBE_BYTES_MAX } from './retry.js'
+import type { ClientState, Operation, Pacing } from './state.js'
 
-/** The throughput is measured over this time. Without a result in it, the cluster has an outage. */
+/** The throughput is measured over this time. Without a success in it, the cluster has an outage. */
 const PERIOD_MS = 1_000
 /** The send window holds the throughput of this many periods: more than a node's window of one. */
 const WINDOW_PERIODS = 1.5
-/** The minimum send window, which is large enough not to slow a new client's first burst. */
 const WINDOW_BYTES_MIN = 4 * 1024 * 1024
-/** While shedding, a command waits for at most this fraction of its timeout. */
+/** While shedding, a command is sent only if this fraction of its timeout is left. */
 const TIMEOUT_SHARE = 1 / 2
-
-export interface Pacing {
-  /** The bytes of the commands that succeeded since `periodAt`, and in the period before it. */
-  bytes: number
-  previousBytes: number
-  periodAt: number
-  succeededAt: number
-  /** When a command last timed out or was shed, while others succeeded. */
-  missedAt: number
-  /** The timeout of the last command that timed out. Commands with longer ones can wait longer. */
-  missedTimeoutMs: number
-}
-
-interface Timed {
-  readonly timeoutMs: number
-  readonly deadline: number
-}
-
-export function newPacing(): Pacing {
-  const never = -PERIOD_MS
-  return {
-    bytes: 0,
-    previousBytes: 0,
-    periodAt: never,
-    succeededAt: never,
-    missedAt: never,
-    missedTimeoutMs: 0,
-  }
-}
 
 export function succeeded(p: Pacing, bytes: number, now: number): void {
   if (now - p.periodAt >= PERIOD_MS) {
@@ -55,27 +28,52 @@ export function succeeded(p: Pacing, bytes: number, now: number): void {
   p.succeededAt = now
 }
 
-/** Whether a command needs space in the send window. Small ones, such as keep-alives, do not. */
-export function isPaced(command: Uint8Array): boolean {
-  return command.length > PROBE_BYTES_MAX
-}
-
-export function windowBytes(p: Pacing): number {
-  return Math.max(WINDOW_BYTES_MIN, WINDOW_PERIODS * Math.max(p.bytes, p.previousBytes))
-}
-
-/** Starts shedding, unless the cluster has an outage, which says nothing about its capacity. */
-export function timedOut(p: Pacing, { timeoutMs }: Timed, now: number): void {
-  if (now - p.succeededAt >= PERIOD_MS) return
+/** Starts shedding if there is a backlog. An outage says nothing about the capacity. */
+export function timedOut(c: ClientState, { timeoutMs }: Operation): void {
+  const { pacing: p, now } = c
+  if (now - p.succeededAt >= PERIOD_MS || !hasBacklog(c)) return
   p.missedAt = now
   p.missedTimeoutMs = timeoutMs
 }
 
-export function isShedding(p: Pacing, now: number): boolean {
-  return now - Math.min(p.missedAt, p.succeededAt) < PERIOD_MS
+function hasBacklog({ queue, underWay, pacing }: ClientState): boolean {
+  let bytes = 0
+  for (const { kind, payload } of underWay.values()) if (kind !== 'query') bytes += payload.length
+  return queue.length > 0 || bytes > windowBytes(pacing)
 }
 
-/** Whether a waiting command has too little time left to be worth sending during an overload. */
-export function isStale(p: Pacing, { timeoutMs, deadline }: Timed, now: number): boolean {
+/** Successes can pause for up to a timeout, while the transport delivers its stale commands. */
+export function isShedding(p: Pacing, now: number): boolean {
+  return now - p.missedAt < PERIOD_MS && now - p.succeededAt < p.missedTimeoutMs
+}
+
+/**
+ * Whether a waiting command has too little time left to be worth sending. A caller with a longer
+ * timeout than the expired one needs no more time than that one did.
+ */
+export function isStale(p: Pacing, { timeoutMs, deadline }: Operation, now: number): boolean {
   return deadline - now < TIMEOUT_SHARE * Math.min(timeoutMs, p.missedTimeoutMs)
+}
+
+/**
+ * Returns a function that takes a command's share of the send window, or returns false if that is
+ * full. Timeouts within the same power of two share a window. With one window for all, a bulk load
+ * with a long timeout would make every other command expire behind it.
+ */
+export function sendWindow(p: Pacing, underWay: Iterable<Operation>): (one: Operation) => boolean {
+  const inFlightBytes = new Map<number, number>()
+  const take = ({ timeoutMs, payload }: Operation, bytesMax: number): boolean => {
+    const group = Math.clz32(timeoutMs)
+    const bytes = inFlightBytes.get(group) ?? 0
+    if (bytes >= bytesMax) return false
+    inFlightBytes.set(group, bytes + payload.length)
+    return true
+  }
+  const bytesMax = windowBytes(p)
+  for (const one of underWay) if (one.kind !== 'query' && one.attempt !== null) take(one, bytesMax)
+  return (one) => one.payload.length <= PROBE_BYTES_MAX || take(one, bytesMax)
+}
+
+function windowBytes(p: Pacing): number {
+  return Math.max(WINDOW_BYTES_MIN, WINDOW_PERIODS * Math.max(p.bytes, p.previousBytes))
 }

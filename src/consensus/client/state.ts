@@ -5,7 +5,6 @@
 import { type RandomState, seededRandom } from '../../base/random.js'
 import type { Request } from '../contract.js'
 import type { NodeId } from '../ids.js'
-import { newPacing, type Pacing } from './pacing.js'
 import { noSession, type SessionCodec, type SessionState } from './session.js'
 
 export interface ClientOptions {
@@ -59,6 +58,18 @@ export interface Attempt {
 export type SessionOpening = Pick<Operation, 'attempt' | 'retryAt' | 'failures' | 'unanswered'> & {
   /** The number of the last attempt made before this session was requested. */
   readonly after: number
+}
+
+export interface Pacing {
+  /** The bytes of the commands that succeeded since `periodAt`, and in the period before it. */
+  bytes: number
+  previousBytes: number
+  periodAt: number
+  succeededAt: number
+  /** When a command last timed out or was shed, while others succeeded. */
+  missedAt: number
+  /** The timeout of the last command that timed out. */
+  missedTimeoutMs: number
 }
 
 export interface ClientState extends SessionState {
@@ -147,6 +158,8 @@ export const SESSION_EXPIRED = 'the session has expired'
 /** The id for the request that opens a session. The caller's operations have ids above 0. */
 export const OPENING = 0
 
+const NEVER = Number.MIN_SAFE_INTEGER
+
 export function newClient(options: ClientOptions): ClientState {
   const random = seededRandom(options.seed)
   return {
@@ -160,6 +173,13 @@ export function newClient(options: ClientOptions): ClientState {
     opening: null,
     underWay: new Map(),
     queue: [],
-    pacing: newPacing(),
+    pacing: {
+      bytes: 0,
+      previousBytes: 0,
+      periodAt: NEVER,
+      succeededAt: NEVER,
+      missedAt: NEVER,
+      missedTimeoutMs: 0,
+    },
   }
 }

@@ -7,7 +7,7 @@ import { assert, unreachable } from '../../base/assert.js'
 import { nextInt } from '../../base/random.js'
 import type { Request } from '../contract.js'
 import type { NodeId } from '../ids.js'
-import { isPaced, isShedding, isStale, succeeded, timedOut, windowBytes } from './pacing.js'
+import { isShedding, isStale, sendWindow, succeeded, timedOut } from './pacing.js'
 import { backoffMs, transferMs } from './retry.js'
 import { beginSession, endedThrough, needsNewSession, nonce, seqEnded } from './session.js'
 import {
@@ -113,25 +113,12 @@ function advance(c: ClientState, out: ClientEffect[]): void {
     c.underWay.set(operation.id, operation)
   }
   if (started > 0) c.queue = c.queue.slice(started)
-  let freeBytes: number | null = null
+  const fits = isShedding(c.pacing, c.now) ? sendWindow(c.pacing, c.underWay.values()) : null
   for (const operation of c.underWay.values()) {
     if (operation.attempt !== null || operation.retryAt > c.now) continue
     if (operation.kind === 'query') sendQuery(c, operation, out)
-    else if (!isPaced(operation.payload)) sendCommand(c, operation, out)
-    else {
-      freeBytes ??= freeWindowBytes(c)
-      if (freeBytes <= 0) continue
-      freeBytes -= operation.payload.length
-      sendCommand(c, operation, out)
-    }
+    else if (fits === null || fits(operation)) sendCommand(c, operation, out)
   }
-}
-
-function freeWindowBytes(c: ClientState): number {
-  let bytes = windowBytes(c.pacing)
-  for (const { attempt, payload } of c.underWay.values())
-    if (attempt !== null) bytes -= payload.length
-  return bytes
 }
 
 function sendQuery(c: ClientState, operation: Operation, out: ClientEffect[]): void {
@@ -293,7 +280,7 @@ function onAnswer(
   }
   if (current !== null && operation.session === c.session)
     c.sessionAliveAt = Math.max(c.sessionAliveAt, current.sentAt)
-  succeeded(c.pacing, operation.payload.length, c.now)
+  if (current !== null) succeeded(c.pacing, operation.payload.length, c.now)
   finish(c, operation, { type: 'Answer', bytes }, out)
   return true
 }
@@ -358,7 +345,7 @@ function expire(
   for (const operation of c.underWay.values()) {
     const { attempt } = operation
     if (operation.deadline <= c.now) {
-      if (operation.kind !== 'query' && hasBacklog(c)) timedOut(c.pacing, operation, c.now)
+      if (operation.kind !== 'query') timedOut(c, operation)
       giveUp(c, operation, out)
       continue
     }
@@ -381,10 +368,6 @@ function shed(c: ClientState, out: ClientEffect[]): void {
     finish(c, operation, { type: 'Failed', reason: QUEUE_FULL }, out)
   }
   c.queue = c.queue.filter(isKept)
-}
-
-function hasBacklog(c: ClientState): boolean {
-  return c.queue.length > 0 || freeWindowBytes(c) <= 0
 }
 
 function mayBeAppended({ unknown, attempt }: Operation): boolean {

@@ -406,14 +406,38 @@ describe('a backlog', () => {
       .filter(({ outcome }) => outcome.type === 'Failed' && outcome.reason === QUEUE_FULL)
       .map((e) => e.id)
 
-  it('of large commands waits for the send window, which grows with the throughput', () => {
-    const k = withSession({ inflightMax: 64 })
+  /** Commands 2 to 9 are in flight, with 1 MiB each. Command 2 times out at 5,000. */
+  function uploading() {
+    const session = { ...client().c.options.session, answersMax: 1_000 }
+    const k = withSession({ inflightMax: 64, attemptTimeoutMs: 60_000, session })
+    const sent = large(k, 2, 5_000)
+    k.tick(4_900)
+    for (let id = 3; id <= 9; id++) sent.push(...large(k, id))
     k.answer(k.first, 'x')
-    let sent = Array.from({ length: 30 }, (_, i) => large(k, i + 2)).flat()
-    expect(sentIds(sent)).toEqual([2, 3, 4, 5])
-    expect(sentIds([...k.command(40), ...k.query(41)])).toEqual([40, 41])
-    sent = sent.flatMap((one) => k.answer(one, 'x'))
-    expect(sentIds(sent)).toEqual([6, 7, 8, 9, 10, 11])
+    return { ...k, sent }
+  }
+
+  it('is sent at once and in order until a command times out', () => {
+    expect(sentIds(uploading().sent)).toEqual([2, 3, 4, 5, 6, 7, 8, 9])
+  })
+
+  it('of large commands then waits for a window, until the timeouts have ended', () => {
+    const k = uploading()
+    k.tick(5_000)
+    expect([10, 11, 12].flatMap((id) => large(k, id))).toEqual([])
+    expect(sentIds([...k.command(20), ...k.query(21)])).toEqual([20, 21])
+    expect(sentIds(large(k, 22, 7_000))).toEqual([22])
+    k.tick(5_500)
+    expect(k.sent.slice(1, 4).flatMap((one) => sentIds(k.answer(one, 'x')))).toEqual([10])
+    expect(sentIds(k.tick(6_000))).toEqual([11, 12])
+  })
+
+  it('of queries does not use the window', () => {
+    const k = uploading()
+    k.tick(5_000)
+    for (let id = 10; id < 20; id++)
+      k.step({ type: 'Query', id, query: new Uint8Array(MIB), deadline: 6_000 })
+    expect(sentIds(large(k, 20, 6_000))).toEqual([20])
   })
 
   /** Commands 2 and 3 are in flight, and 2 times out at 5,000. Commands 4 to 8 wait. */
@@ -441,8 +465,9 @@ describe('a backlog', () => {
     expect(shedIds(effects)).toEqual([5])
     expect(sentIds(effects)).toEqual([6])
     expect(shedIds(k.tick(5_600))).toEqual([7])
-    // Nothing has succeeded for a second.
-    expect(shedIds(k.tick(7_000))).toEqual([])
+    // Nothing has been rejected for a second.
+    k.command(9, 6_700)
+    expect(shedIds(k.tick(6_650))).toEqual([])
   })
 
   it('is kept through an outage', () => {
