@@ -245,15 +245,17 @@ export class AdmissionControl<A extends AdmissionRequest> {
   #measure(sent: SendMark, bytes: number): void {
     const window = this.#window
     const { queueMs } = this.#setup
+    const isInBatch = this.#now === window.acknowledgedAt
     acknowledge(window, sent, bytes, this.#now, queueMs)
     const queued = (this.#now - sent.acknowledgedAt - (window.baseMs ?? 0)) / queueMs
     this.#delayShare = Math.max(this.#delayShare, queued)
     if (sent.acknowledgedBytes >= this.#roundFromBytes) {
       this.#endRound(sent, queued)
       this.#delayShare = 0
-    }
-    // Update the rate at each response. A round can last for seconds, and the rate of a burst's
-    // slow start would reject requests for that long.
+    } else if (isInBatch) return
+    // Update the rate within a round too. A round can last for seconds, and the rate of a burst's
+    // slow start would reject requests for that long. Only the first response of a batch counts:
+    // the others add bytes but no time, so requests would be admitted too late.
     const from = this.#rateFrom ?? sent
     this.#rate =
       (window.acknowledgedBytes - from.acknowledgedBytes) /
