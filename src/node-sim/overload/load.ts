@@ -26,11 +26,6 @@ const SETTLED_MS = 6_000
  * each with up to two values from every writer.
  */
 const SETTLED_VALUES = 4
-/**
- * Responses can come in bursts, about one a second. An interval that just misses a burst understates
- * the throughput by an eighth, so one that is earlier by this time is measured too.
- */
-const PHASE_MS = 500
 /** When the load ends, an overloaded cluster has at least this much work queued. */
 const QUEUED_MS = 2_000
 /** A burst contains this much work, which fits into the request timeout of 5 s. */
@@ -162,10 +157,9 @@ export class Overload {
       return this.#check('admits', count('written') === writes.length, outcomes)
 
     const untilMs = forMs + QUEUED_MS * Number(load > 1)
-    const settled = (shiftMs: number): Write[] =>
-      writes.filter(({ endedMs }) => endedMs >= settledMs - shiftMs && endedMs < untilMs - shiftMs)
+    const settled = writes.filter(({ endedMs }) => endedMs >= settledMs && endedMs < untilMs)
     const possible = (untilMs - settledMs) / this.#valueMs
-    const written = Math.max(count('written', settled(0)), count('written', settled(PHASE_MS)))
+    const written = count('written', settled)
     const least = Math.floor(THROUGHPUT_SHARE_MIN[cluster.plan.protocol] * possible)
     this.#check(
       'throughput',
