@@ -38,6 +38,19 @@ export const BUGS: Bugs = {
     why: 'A node truncates its log at damaged entries, and so loses intact ones after them that it had acknowledged.',
     caughtBy: { mode: 'raft' },
   },
+  'damage-hides-an-overwrite': {
+    file: 'consensus/raft/records.ts',
+    find: `  if (entries[0] !== undefined) overwriteStart(log, entries[0])
+`,
+    replace: '',
+    why: 'After damage, recovery skips a record that overwrites the first entry of a short shape, and so forgets acknowledged entries.',
+    caughtBy: {
+      test: {
+        file: 'consensus/loss.test.ts',
+        title: 'lets a later leader overwrite the log at the first entry',
+      },
+    },
+  },
   'damage-forgets-the-vote': {
     file: 'consensus/raft/records.ts',
     find: `        setHardState(folded, record.shape)

@@ -87,6 +87,17 @@ export function loseSnapshot(log: Log.Log): void {
   loseBase(log, { index, term }, { configuration, committed: true })
 }
 
+/**
+ * Moves an uncommitted start of the log back to an entry that overwrites it. Otherwise:
+ * 1. After corruption, the log starts at entry 7 of term 3, the first that its metadata lists.
+ * 2. A later record replaces the entries from 7 on.
+ * 3. Recovery skips that record as covered by the start, and forgets acknowledged entries.
+ */
+export function overwriteStart(log: Log.Log, { index, term }: EntryId): void {
+  const isUncommitted = log.lostBase !== null && !log.lostCommitted
+  if (isUncommitted && index <= log.offset.index) beginAt(log, { index, term })
+}
+
 /** Applies a Filled record, which restores missing entries. Nothing is truncated. */
 export function foldFilled(log: Log.Log, entries: readonly LogEntry[]): void {
   Log.fill(log, entries, 0)

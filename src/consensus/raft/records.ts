@@ -9,7 +9,7 @@ import { NO_FEATURES } from '../features.js'
 import { compareNodeIds, type Index, type NodeId } from '../ids.js'
 import { voteResult } from '../quorum.js'
 import * as Log from './log.js'
-import { foldFilled, loseSnapshot, reconcileWithShape } from './loss.js'
+import { foldFilled, loseSnapshot, overwriteStart, reconcileWithShape } from './loss.js'
 import { configurationsIn } from './membership.js'
 import type { EntryId, LogEntry } from './messages.js'
 import type { Options } from './options.js'
@@ -315,6 +315,7 @@ function foldAppend(log: Log.Log, entries: readonly LogEntry[]): void {
  *    the lowest first index always fits, and so do all later batches.
  */
 function foldAfterLoss(log: Log.Log, entries: readonly LogEntry[]): void {
+  if (entries[0] !== undefined) overwriteStart(log, entries[0])
   const base = Log.baseOf(log).index
   const uncovered = entries.filter((entry) => entry.index > base)
   const first = uncovered[0]

@@ -337,6 +337,18 @@ describe('a shape after damage', () => {
     expect(core.state.log).toMatchObject({ snapshot: null, offset: { index: 7, term: 3 } })
     expect(core.state.log.lostBase).not.toBe(null)
   })
+
+  it.each([
+    ['at', [append(7, 8, 2), append(9, 10, 4)], ['8@2', '9@4', '10@4']],
+    ['before', [append(6, 6, 4), append(7, 8, 4)], ['7@4', '8@4']],
+  ])('lets a later leader overwrite the log %s the first entry that it lists', (_, later, tail) => {
+    const short = { ...DEFAULT_OPTIONS, shapeRunsMax: 1 }
+    const now = [...before, append(6, 6, 2), hard(3), append(7, 8, 3)]
+    const shape = lost(recovered([BOOTSTRAP, ...now], short).shape())
+    const { state } = recovered([shape, hard(4), ...later])
+    expect(state.log.entries.map(({ index, term }) => `${index}@${term}`)).toEqual(tail)
+    expect(checkState(state)).toBe(null)
+  })
 })
 
 describe('damage at random places', () => {
