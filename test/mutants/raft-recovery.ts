@@ -30,10 +30,10 @@ export const BUGS: Bugs = {
   },
   'damage-cut-off': {
     file: 'consensus/raft/loss.ts',
-    find: `prependHoles(log, shape)
+    find: `prependHoles(log, shape, begin)
   appendHoles(log, shape)
 `,
-    replace: `prependHoles(log, shape)
+    replace: `prependHoles(log, shape, begin)
 `,
     why: 'A node truncates its log at damaged entries, and so loses intact ones after them that it had acknowledged.',
     caughtBy: { mode: 'raft' },

@@ -22,11 +22,13 @@ export function reconcileWithShape(log: Log.Log, written: Shape): void {
   const configuration = knownBelow(log, shape)
   const agreed = agreement(log, shape)
   const firstListed = shape.runs[0]?.from ?? shape.lastIndex + 1
+  const hasGap = firstListed > shape.base.index + 1
+  const first = { index: firstListed, term: termIn(shape, firstListed) }
+  const begin = hasGap ? { ...first, term: present(first.term) } : shape.base
+  // A log that is listed from its very first entry needs no snapshot.
+  if (begin.index === 0 && hasUncommittedStart(log)) log.lostBase = null
   if (agreed === null || agreed < firstListed - 1) {
     // Discard the recovered entries, which belong to a log that was replaced afterwards.
-    const hasGap = firstListed > shape.base.index + 1
-    const first = { index: firstListed, term: termIn(shape, firstListed) }
-    const begin = hasGap ? { ...first, term: present(first.term) } : shape.base
     beginAt(log, begin)
     appendHoles(log, shape)
     // With a gap before the first listed entry, only a peer's snapshot can repair the log.
@@ -35,7 +37,9 @@ export function reconcileWithShape(log: Log.Log, written: Shape): void {
     return
   }
   Log.truncate(log, agreed)
-  if (firstListed === shape.base.index + 1) prependHoles(log, shape)
+  // An uncommitted start moves back if this metadata lists more than the earlier metadata did.
+  if (hasUncommittedStart(log) || (log.lostBase === null && !hasGap))
+    prependHoles(log, shape, begin)
   appendHoles(log, shape)
   if (shape.base.index > Log.snapshotIndex(log)) useBaseOf(log, shape, configuration)
 }
@@ -94,8 +98,11 @@ export function loseSnapshot(log: Log.Log): void {
  * 3. Recovery skips that record as covered by the start, and forgets acknowledged entries.
  */
 export function overwriteStart(log: Log.Log, { index, term }: EntryId): void {
-  const isUncommitted = log.lostBase !== null && !log.lostCommitted
-  if (isUncommitted && index <= log.offset.index) beginAt(log, { index, term })
+  if (hasUncommittedStart(log) && index <= log.offset.index) beginAt(log, { index, term })
+}
+
+function hasUncommittedStart(log: Log.Log): boolean {
+  return log.lostBase !== null && !log.lostCommitted
 }
 
 /** Applies a Filled record, which restores missing entries. Nothing is truncated. */
@@ -128,10 +135,10 @@ function beginAt(log: Log.Log, begin: EntryId): void {
  * 2. The new copy is corrupted, too. The remaining old segments begin at 76.
  * 3. The node refuses to start, although it knows the terms of 70 to 75, and its peers have them.
  */
-function prependHoles(log: Log.Log, shape: Shape): void {
-  if (log.lostBase !== null || log.offset.index <= shape.base.index) return
-  const holes = holesBetween(shape, shape.base.index, log.offset.index)
-  log.offset = shape.base
+function prependHoles(log: Log.Log, shape: Shape, begin: EntryId): void {
+  if (log.offset.index <= begin.index) return
+  const holes = holesBetween(shape, begin.index, log.offset.index)
+  log.offset = begin
   log.entries = [...holes, ...log.entries]
   log.batches = [...holes.map(() => 0), ...log.batches]
   log.holes = [...holes.map(({ index }) => index), ...log.holes]

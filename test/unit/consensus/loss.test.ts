@@ -349,6 +349,23 @@ describe('a shape after damage', () => {
     expect(state.log.entries.map(({ index, term }) => `${index}@${term}`)).toEqual(tail)
     expect(checkState(state)).toBe(null)
   })
+
+  it.each([
+    ['with', [{ type: 'SnapshotTaken', snapshot: meta(5, 2) }], ['6@2']],
+    ['without', [], ['1@1', '2@2', '3@2', '4@2', '5@2', '6@2']],
+  ])(
+    'needs no snapshot from a peer once a later shape lists everything, %s its own',
+    (_, taken, missing) => {
+      const short = { ...DEFAULT_OPTIONS, shapeRunsMax: 1 }
+      const now = [...before, ...taken, append(6, 6, 2), hard(3), append(7, 8, 3)]
+      const later = [hard(4), append(6, 6, 2), append(7, 8, 4)]
+      const first = lost(recovered([BOOTSTRAP, ...now], short).shape())
+      const core = recovered([first, ...later, shapeOf(...now, ...later)])
+      expect(core.state.log.lostBase).toBe(null)
+      expect(holesOf(core)).toEqual(missing)
+      expect(checkState(core.state)).toBe(null)
+    },
+  )
 })
 
 describe('damage at random places', () => {
