@@ -1,7 +1,8 @@
 /**
  * Identifies the user of a request and checks its permissions. A token takes precedence over the
  * name in a certificate. Another member may have just granted a permission, so a request is denied
- * only after a linearizable read.
+ * only after a linearizable read. A PBFT replica cannot make one without a log entry, and decides
+ * from its own state.
  */
 import type { X509Certificate } from 'node:crypto'
 import type { Features } from '../../../consensus/features.js'
@@ -16,7 +17,7 @@ import type { KeyRange } from '../../../machine/kv/store.js'
 import { Code, RpcError } from '../../../rpc/status.js'
 import type { CallContext } from '../../../rpc/types.js'
 import type { EtcdBackend } from '../backend.js'
-import { authError, etcdError } from '../errors.js'
+import { authError, etcdError, notServing } from '../errors.js'
 import type { Jwts } from './jwts.js'
 import { digestOf, loginIndexOf, newSecret, type SimpleTokens } from './simple-tokens.js'
 
@@ -24,7 +25,7 @@ export type CallerCredentials = Pick<CallContext, 'metadata' | 'certificate'>
 
 export interface IdentityParts {
   readonly machine: Pick<KvMachine, 'auth' | 'permit' | 'permitWatch'>
-  readonly backend: Pick<EtcdBackend, 'read' | 'commandTimeoutMs'>
+  readonly backend: Pick<EtcdBackend, 'read' | 'caughtUp' | 'commandTimeoutMs'>
   readonly tokens: SimpleTokens
   /** Verifies JWTs. If absent, etcd's simple tokens are used. */
   readonly jwts?: Jwts
@@ -263,6 +264,9 @@ export class Identity {
   ): Promise<Caller | null> {
     const caller = callerNow()
     if (refusal(caller) === null) return caller
+    // A restarted replica lacks its earlier permissions until it has replayed its log.
+    const { ownKey, backend } = this.#parts
+    if (ownKey !== undefined && !backend.caughtUp()) throw notServing()
     await this.#catchUp()
     const again = callerNow()
     const error = refusal(again)

@@ -3,10 +3,12 @@
 import { expect, test } from 'vitest'
 import { Consistency } from '../../../../../src/gen/quorate/v1/quorate.js'
 import { encodeCall } from '../../../../../src/machine/auth/caller.js'
+import { decodeCommand } from '../../../../../src/machine/kv/commands.js'
 import { KvMachine } from '../../../../../src/machine/kv/kv-machine.js'
 import { quorate } from '../../../../../src/rpc/services.js'
 import { unary } from '../../../../../src/rpc/types.js'
 import { withAdmission } from '../../../../../src/server/admission.js'
+import { notServing } from '../../../../../src/server/etcd/errors.js'
 import { Identity } from '../../../../../src/server/etcd/users/identity.js'
 import { SimpleTokens } from '../../../../../src/server/etcd/users/simple-tokens.js'
 import { quorateRoutes } from '../../../../../src/server/quorate-service.js'
@@ -20,7 +22,7 @@ const hex = (key: Uint8Array) => Buffer.from(key).toString('hex')
 /** Credentials of the client have no effect. */
 const CALL = { metadata: () => 'AbCdEfGhIjKlMnOp.3', certificate: null }
 
-function setup() {
+function setup({ caughtUp = () => true } = {}) {
   const machine = new KvMachine()
   const noPassword = { options: { noPassword: true }, hashedPassword: '' }
   const steps = [
@@ -38,7 +40,7 @@ function setup() {
   }
   const identity = new Identity({
     machine,
-    backend: { read: async () => ({ type: 'Unsupported' }), commandTimeoutMs: 1 },
+    backend: { read: async () => ({ type: 'Unsupported' }), caughtUp, commandTimeoutMs: 1 },
     tokens: new SimpleTokens({ now: () => 0, caughtUp: () => true }),
     appliedIndex: () => 0,
     certificatesNameUsers: true,
@@ -53,6 +55,17 @@ test('watches and maintenance have the rights of the key', async () => {
   expect(identity.refusesWatch(CALL, { key: 'r', end: null })).toMatchObject({ code: 7 })
   expect(await refusal(identity.admitRoot(CALL))).toBe('7 etcdserver: permission denied')
   expect(identity.untilKnown(CALL)).toBeNull()
+})
+
+test('a replica denies nothing while it replays its log, so that the caller retries', async () => {
+  let isReplayed = false
+  const { identity } = setup({ caughtUp: () => isReplayed })
+  const read = (key: string) => identity.admit(CALL, decodeCommand(command.range(range({ key }))))
+  expect(await refusal(read('r'))).toBe('null')
+  await expect(read('other')).rejects.toEqual(notServing())
+  await expect(identity.admitRoot(CALL)).rejects.toEqual(notServing())
+  isReplayed = true
+  expect(await refusal(read('other'))).toBe('7 etcdserver: permission denied')
 })
 
 test('whoever owns the disk may do what this node does alone, such as a backup', async () => {
