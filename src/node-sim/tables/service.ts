@@ -181,7 +181,7 @@ export class TablesService {
   /** The delivery job's handler. It deliberately ignores the job's abort signal. */
   async #deliver(order: number, job: Job<typeof LAYOUT>): Promise<void> {
     const cluster = this.#cluster
-    await sleep(cluster.isOver ? 1 : cluster.one(1, 100, 1_000))
+    await sleep(cluster.isOver ? 1 : cluster.one(1, 100, 1_000, 4_000))
     if (!cluster.isOver && cluster.world.chance(0.2)) throw PLANNED
     try {
       await job.finish(async ({ orders }) =>
