@@ -68,25 +68,27 @@ export function runWrite(
   return backend
     .submit(command, timeoutMs)
     .then((outcome) =>
-      isOvertaken(parts, caller, outcome)
+      isOvertaken(parts, caller, outcome, false)
         ? run(parts, command, caller)
         : headers.complete(answerOf(outcome)),
     )
 }
 
 /**
- * Whether an in-process command was rejected because a change of users was applied first. Other
- * clients log in again and retry. The in-process client has no login, so its command is retried
- * here.
+ * Whether to retry a command that was rejected because a change of users was applied first. Clients
+ * with a password log in again and retry, but the in-process client and a certificate have no login.
+ * `hadUsers`: whether this member knew that authentication is enabled when it sent the command.
  */
 function isOvertaken(
   { identity }: CommandParts,
   caller: CommandCall,
   outcome: CommandOutcome,
+  hadUsers: boolean,
 ): boolean {
   const { userEmpty, oldRevision } = AUTH_ERRORS
   if (outcome.type !== 'Result' || outcome.result[0] !== oldRevision.code) return false
-  if (identity?.isOfProcess(caller) !== true || caller.remainingMs() <= 0) return false
+  if (identity === undefined || caller.remainingMs() <= 0) return false
+  if (!identity.isOfProcess(caller) && (hadUsers || !identity.enabled)) return false
   const message = utf8Decode(outcome.result.subarray(1))
   return message === userEmpty.message || message === oldRevision.message
 }
@@ -141,8 +143,9 @@ async function run(
             timeoutMs = Math.min(caller.remainingMs(), backend.commandTimeoutMs)
           } else held.reservation = reserved
           const requester = step.readOnly ? holdingIn(held, caller) : caller
+          const hadUsers = parts.identity?.enabled === true
           const outcome = await backend.submit(sent(), timeoutMs, step.readOnly, requester)
-          if (!isOvertaken(parts, caller, outcome)) {
+          if (!isOvertaken(parts, caller, outcome, hadUsers)) {
             if (outcome.type !== 'Result') throw etcdError(outcome)
             const response = complete(parts, outcome.result, caller, held.reservation)
             return response instanceof Promise ? await response : response
@@ -154,9 +157,10 @@ async function run(
       }
       case 'Query': {
         if (backend.query === null) throw new Error('a query needs a local store')
+        const hadUsers = parts.identity?.enabled === true
         const result = await backend.query(sent(), caller)
-        // Retry an in-process query that was rejected because users changed while it waited.
-        if (isOvertaken(parts, caller, { type: 'Result', result }))
+        // Retry a query that was rejected because users changed while it waited.
+        if (isOvertaken(parts, caller, { type: 'Result', result }, hadUsers))
           return run(parts, command, caller)
         return complete(parts, result, caller)
       }

@@ -238,3 +238,22 @@ test('a certificate names the user, unless there is a token or the call is JSON'
     '3 CommonName of client sending a request against gateway will be ignored and not used as expected',
   )
 })
+
+test.each([
+  ['a permitted certificate', 'a', { commonName: 'ann' }, OK],
+  ['a certificate without the permission', 'b', { commonName: 'ann' }, DENIED],
+  ['no user', 'a', {}, NO_USER],
+])('a write that is sent before users are on is judged afterwards: %s', async (...row) => {
+  const [, key, proof, outcome] = row
+  const { member, enable, put } = callsOf()
+  const { backend } = member
+  const { submit } = backend
+  backend.submit = async (...first) => {
+    backend.submit = submit
+    await enable()
+    return submit(...first)
+  }
+  const { revision } = member.kv
+  expect(await put(key, proof)).toBe(outcome)
+  expect(member.kv.revision).toBe(revision + (outcome === OK ? 1 : 0))
+})
