@@ -33,12 +33,16 @@ export interface OutageConditions {
   readonly valueBytes: number
 }
 
+export function isLarge({ valueBytes }: OutageConditions): boolean {
+  return valueBytes > SMALL_BYTES_MAX
+}
+
 /**
  * Returns the longest outage that the timeouts allow if all faulty replicas lead in turn. Each opens
  * its view just in time, and then stalls for as long as it may. Each timeout doubles the next ones.
  */
 export function outageMsMax({ plan }: Cluster, conditions: OutageConditions): number {
-  const working = WORKING_PRIMARY * (conditions.valueBytes > SMALL_BYTES_MAX ? 2 : 1)
+  const working = WORKING_PRIMARY * (isLarge(conditions) ? 2 : 1)
   // The client's wait overlaps with the first view change.
   let timeouts = Math.max(CLIENT_BROADCAST, VIEW_CHANGE)
   if (conditions.isThroughNode) timeouts += BACKUP_BROADCAST

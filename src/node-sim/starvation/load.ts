@@ -18,7 +18,13 @@ import type { Member } from '../member.js'
 import { BYTES_PER_MS_PER_MBIT, PBFT_VALUE_MS_MAX } from '../overload/scene.js'
 import { STARVATION } from '../plan.js'
 import { Uplink } from '../uplink.js'
-import { type OutageConditions, outageMsMax, Retransmissions, watchPrimaries } from './checks.js'
+import {
+  isLarge,
+  type OutageConditions,
+  outageMsMax,
+  Retransmissions,
+  watchPrimaries,
+} from './checks.js'
 import { FaultyCore } from './faulty-core.js'
 import { ModestClient } from './modest-client.js'
 import { TACTICS } from './tactics.js'
@@ -147,7 +153,11 @@ export class Starvation {
       })
     await cluster.until('all replicas run', () => cluster.members.every(({ node }) => node))
     if (this.#scene.idleClients > 0) await this.#writeOnce()
-    return new ModestClient(cluster, (key, value) => client.put(key, value.padEnd(valueBytes)))
+    const put = (key: string, value: string) => client.put(key, value.padEnd(valueBytes))
+    const modest = new ModestClient(cluster, put)
+    // The primary's limit for a large request exceeds the client's timeout.
+    if (isLarge(this.#scene)) modest.countLateWrites()
+    return modest
   }
 
   get #uplinkBytesPerMs(): number {

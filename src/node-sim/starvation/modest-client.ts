@@ -16,7 +16,8 @@ export class ModestClient {
   readonly #starts: number[] = []
   /** The number of the first write after the newest successful one. */
   #firstUnserved = 0
-  #failures = 0
+  /** The number of each failed write, by its value. */
+  readonly #failed = new Map<string, number>()
   #isStopped = false
 
   constructor(cluster: Cluster, put: Put) {
@@ -25,7 +26,15 @@ export class ModestClient {
   }
 
   get failedShare(): number {
-    return this.#failures / Math.max(1, this.#starts.length)
+    return this.#failed.size / Math.max(1, this.#starts.length)
+  }
+
+  /** Lets a write end an outage if it is executed after its timeout, as a large write may be. */
+  countLateWrites(): void {
+    this.#cluster.history.listeners.add(({ value }) => {
+      const count = this.#failed.get(value ?? '')
+      if (count !== undefined) this.#serve(count)
+    })
   }
 
   /** Starts writes without waiting for responses. Resolves when the last one has ended. */
@@ -53,8 +62,16 @@ export class ModestClient {
   async #write(): Promise<void> {
     const cluster = this.#cluster
     const count = this.#starts.push(cluster.world.now)
-    const error = await write(cluster, KEY, (value) => this.#put(KEY, value))
-    if (error !== null) return void this.#failures++
+    let sent = ''
+    const error = await write(cluster, KEY, (value) => {
+      sent = value
+      return this.#put(KEY, value)
+    })
+    if (error === null) this.#serve(count)
+    else this.#failed.set(sent, count)
+  }
+
+  #serve(count: number): void {
     this.#measureOutage()
     this.#firstUnserved = Math.max(this.#firstUnserved, count)
   }
