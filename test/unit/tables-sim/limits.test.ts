@@ -11,7 +11,7 @@ import { failureOf, type Options, only, simulate } from './support.js'
 const never = () => new Promise<never>(() => {})
 const keptStat = fs.promises.stat
 const keptNow = Date.now
-const PAGE = new Uint8Array(4_096)
+const PAGE = new Uint8Array(32 * 1_024)
 
 describe('real I/O', () => {
   it.each<[string, () => unknown]>([
@@ -145,7 +145,7 @@ describe('a program that never ends', () => {
   })
 
   const tick = (): void => process.nextTick(tick)
-  // The watchdog ends this chain before it reaches the limit of ticks.
+  // Even the longer watchdogs of a busy machine end this chain before its limit of ticks.
   const slowTick = (): void => process.nextTick(slowTick, createHash('md5').update(PAGE).digest())
   it.for<[string, () => unknown]>([
     [
