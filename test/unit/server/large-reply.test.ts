@@ -96,8 +96,10 @@ it('is released if nobody listens, or if a stream closes before its turn', async
   const { written, on } = subscribe()
   for (const seq of [2, 3]) await reply(seq)
   written[0]!.reservation!.release()
+  // Compare the counts within one turn, because other code in this process may start timers too.
+  const timers = vi.getTimerCount()
   on.close()
-  expect([queue.reservedBytes, vi.getTimerCount()]).toEqual([0, 0])
+  expect([queue.reservedBytes, timers - vi.getTimerCount()]).toEqual([0, 1])
 })
 
 it('waits for a slow subscriber, unless others need its memory and it was not asked for', async () => {
