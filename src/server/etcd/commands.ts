@@ -69,7 +69,7 @@ export function runWrite(
     .submit(command, timeoutMs)
     .then((outcome) =>
       isOvertaken(parts, caller, outcome, false)
-        ? run(parts, command, caller)
+        ? runAgain(parts, command, caller)
         : headers.complete(answerOf(outcome)),
     )
 }
@@ -122,6 +122,7 @@ async function run(
   let timeoutMs = Math.min(caller.remainingMs(), backend.commandTimeoutMs)
   // Add the caller at the last moment: authentication may be enabled while a read is confirmed.
   const sent = () => parts.identity?.withCaller(caller, command) ?? command
+  const hasUsers = () => parts.identity?.enabled === true
   let step = firstStep(decoded, backend)
   if (step.type === 'Query') {
     // Yield, so that entries received before this request are applied first. One of them may be
@@ -143,7 +144,7 @@ async function run(
             timeoutMs = Math.min(caller.remainingMs(), backend.commandTimeoutMs)
           } else held.reservation = reserved
           const requester = step.readOnly ? holdingIn(held, caller) : caller
-          const hadUsers = parts.identity?.enabled === true
+          const hadUsers = hasUsers()
           const outcome = await backend.submit(sent(), timeoutMs, step.readOnly, requester)
           if (!isOvertaken(parts, caller, outcome, hadUsers)) {
             if (outcome.type !== 'Result') throw etcdError(outcome)
@@ -153,19 +154,21 @@ async function run(
         } finally {
           held.reservation?.release()
         }
-        return run(parts, command, caller)
+        return runAgain(parts, command, caller)
       }
       case 'Query': {
         if (backend.query === null) throw new Error('a query needs a local store')
-        const hadUsers = parts.identity?.enabled === true
+        const hadUsers = hasUsers()
         const result = await backend.query(sent(), caller)
         // Retry a query that was rejected because users changed while it waited.
         if (isOvertaken(parts, caller, { type: 'Result', result }, hadUsers))
-          return run(parts, command, caller)
+          return runAgain(parts, command, caller)
         return complete(parts, result, caller)
       }
       case 'Confirm': {
+        const hadUsers = hasUsers()
         const outcome = await backend.read(timeoutMs)
+        if (!hadUsers && hasUsers()) await parts.identity?.untilKnown(caller)
         // Yield, since many reads are confirmed at once and must not all run without a break.
         if (outcome.type === 'Ready') await caller.yieldTurn()
         step = stepAfterRead(outcome, backend)
@@ -176,6 +179,16 @@ async function run(
       case 'Unavailable':
         throw notServing()
     }
+}
+
+/** Checks the token first, which admission skips while this member knows of no users. */
+async function runAgain(
+  parts: CommandParts,
+  command: Uint8Array,
+  caller: CommandCall,
+): Promise<Uint8Array> {
+  await parts.identity?.untilKnown(caller)
+  return run(parts, command, caller)
 }
 
 /** The memory that was reserved for an ordered request's response. */

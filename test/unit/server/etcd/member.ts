@@ -17,6 +17,7 @@ import { OutcomeCounters } from '../../../../src/server/etcd/outcomes.js'
 import { etcdRoutesOf } from '../../../../src/server/etcd/routes.js'
 import { SpaceGuard } from '../../../../src/server/etcd/space-guard.js'
 import { asCluster, Identity } from '../../../../src/server/etcd/users/identity.js'
+import type { Jwts } from '../../../../src/server/etcd/users/jwts.js'
 import { type Bcrypt, Passwords } from '../../../../src/server/etcd/users/passwords.js'
 import { SimpleTokens } from '../../../../src/server/etcd/users/simple-tokens.js'
 import type { BackgroundMetrics } from '../../../../src/server/http/metrics/times.js'
@@ -63,6 +64,7 @@ export class Member {
     watchesMax?: number,
     times?: BackgroundMetrics,
     bcrypt: Bcrypt | null = null,
+    jwts?: Jwts,
   ) {
     this.hub = new WatchHub(this.kv, { soon: setImmediate, now: () => performance.now() })
     this.kv.listen(this.hub)
@@ -110,7 +112,7 @@ export class Member {
         passOn: null,
         change: async () => ({ type: 'Refused', refusal: 'no-quorum' }),
       },
-      ...(bcrypt === null ? {} : { users: this.#users(bcrypt) }),
+      ...(bcrypt === null ? {} : { users: this.#users(bcrypt, jwts) }),
       progressMs: 1_000,
       ...(watchesMax === undefined ? {} : { watchesMax }),
       ...(times === undefined ? {} : { times }),
@@ -124,7 +126,7 @@ export class Member {
     })
   }
 
-  #users(bcrypt: Bcrypt): UsersParts {
+  #users(bcrypt: Bcrypt, jwts?: Jwts): UsersParts {
     const { kv, backend } = this
     const tokens = new SimpleTokens({
       now: () => this.#time,
@@ -134,7 +136,7 @@ export class Member {
     const appliedIndex = () => this.#index
     const certificatesNameUsers = true
     const parts = { machine: kv, backend, tokens, appliedIndex, certificatesNameUsers }
-    const identity = new Identity(parts)
+    const identity = new Identity({ ...parts, ...(jwts && { jwts }) })
     this.identity = identity
     return {
       identity,

@@ -1,3 +1,4 @@
+import { generateKeyPairSync } from 'node:crypto'
 import { expect, test } from 'vitest'
 import {
   AlarmRequest,
@@ -10,6 +11,7 @@ import {
   etcdLock,
   etcdMaintenance,
 } from '../../../../../src/rpc/etcd-services.js'
+import { Jwts } from '../../../../../src/server/etcd/users/jwts.js'
 import { refusal } from '../member.js'
 import { callsOf } from './calls.js'
 
@@ -256,4 +258,26 @@ test.each([
   const { revision } = member.kv
   expect(await put(key, proof)).toBe(outcome)
   expect(member.kv.revision).toBe(revision + (outcome === OK ? 1 : 0))
+})
+
+test.each([
+  ['a write', 'submit', 'a', OK],
+  ['a read', 'read', 'a', OK],
+  ['a write without the permission', 'submit', 'b', DENIED],
+  ['a read without the permission', 'read', 'b', DENIED],
+] as const)('a JWT that arrives before users are on is verified afterwards: %s', async (...row) => {
+  const [, step, key, outcome] = row
+  const { privateKey, publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' })
+  const config = { algorithm: 'ES256', signingKey: privateKey, verifyingKey: publicKey, ttlMs: 1e6 }
+  const peer = callsOf()
+  await peer.enable()
+  const token = await new Jwts(config).sign({ name: 'ann', revision: peer.member.kv.auth.revision })
+  const { member, enable, put, get } = callsOf(undefined, new Jwts(config))
+  const original = member.backend[step]
+  member.backend[step] = async (...first) => {
+    member.backend[step] = original
+    await enable()
+    return original(...first)
+  }
+  expect(await (step === 'read' ? refusal(get(key, { token })) : put(key, { token }))).toBe(outcome)
 })

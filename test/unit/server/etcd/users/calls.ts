@@ -15,6 +15,7 @@ import type {
   StreamMethod,
   UnaryMethod,
 } from '../../../../../src/rpc/types.js'
+import type { Jwts } from '../../../../../src/server/etcd/users/jwts.js'
 import type { Bcrypt } from '../../../../../src/server/etcd/users/passwords.js'
 import { put, range, t } from '../../../machine/helpers.js'
 import { Member, refusal } from '../member.js'
@@ -61,8 +62,8 @@ export function contextOf({ token, commonName, isJson = false }: Proof): CallCon
   }
 }
 
-export function callsOf(comparing = async (): Promise<unknown> => null) {
-  const member = new Member(null, undefined, undefined, quickBcrypt(comparing))
+export function callsOf(comparing = async (): Promise<unknown> => null, jwts?: Jwts) {
+  const member = new Member(null, undefined, undefined, quickBcrypt(comparing), jwts)
   const routeOf = ({ path }: { readonly path: string }) =>
     member.routes.find(({ method }) => method.path === path)
 
