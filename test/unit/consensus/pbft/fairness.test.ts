@@ -310,8 +310,9 @@ describe('a client that repeats an executed request', () => {
 
 describe('a faulty backup', () => {
   it('causes no vote with a backlog that it sends to the other backups', { tags: 'slow' }, () => {
-    const scene = slowScene({ batchRequestsMax: 2 })
-    for (const id of ['n2', 'n3']) scene.forward('n4', id, scene.signed(FAULTY_KEY, 24, 70_000))
+    // The primary needs 6T for both backlogs, which is the whole limit of a large request.
+    const scene = slowScene({ batchRequestsMax: 1 })
+    for (const id of ['n2', 'n3']) scene.forward('n4', id, scene.signed(FAULTY_KEY, 3 * T, 70_000))
     scene.cluster.pass(20 * T)
     expect([...scene.noted('request-timed-out'), ...scene.noted('request-starved')]).toEqual([])
     expect(scene.state.waiting.size).toBe(0)
