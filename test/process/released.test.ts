@@ -20,6 +20,7 @@ import { createNode } from '../../src/index.js'
 import { openTables, table } from '../../src/tables/index.js'
 import {
   AUTO_JOIN,
+  formatsOf,
   isBefore,
   loseDisk,
   runIndexes,
@@ -324,7 +325,7 @@ describe.each(WITH_TABLES)('of %s', (release) => {
     const status = async () => JSON.parse((await upgrade('status', '--json')).stdout)
     expect((await upgrade('finish')).stderr).toContain('no program has')
     await using _node = await createNode({ dataDir })
-    expect(await status()).toMatchObject({ writes: release })
+    expect(await status()).toMatchObject({ writes: formatsOf(release) })
     expect((await upgrade('finish')).code).toBe(0)
     const { writes, newest, finished } = await status()
     expect([writes, finished]).toEqual([newest, true])

@@ -5,6 +5,7 @@ import { renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { LocalCluster } from '../../dist/cli/local/cluster.js'
+import { FEATURES } from '../../dist/consensus/features.js'
 
 /** Longer than any restart of a node takes: a client with a shorter timeout would give up too early. */
 export const TIMEOUT_MS = 30_000
@@ -13,6 +14,10 @@ export const programOf = (build) => join(build, 'bin/quorate.js')
 export const isBefore = (version, other) =>
   version.localeCompare(other, 'en', { numeric: true }) < 0
 export const pkiFile = ({ root }, name) => join(root, 'pki', name)
+
+/** The last release up to this one that had formats of its own. */
+export const formatsOf = (version) =>
+  Object.values(FEATURES).findLast((one) => !isBefore(version, one)) ?? '0.1.0'
 
 /** Returns the output of a command that has to succeed. */
 export async function quorate(build, ...words) {

@@ -6,13 +6,14 @@ import { join } from 'node:path'
 import { VERSION } from '../../../dist/base/version.js'
 import {
   command,
+  formatsOf,
   pkiFile,
   programOf,
   quorate,
   startAll,
   TIMEOUT_MS,
 } from '../../released/clusters.mjs'
-import { checkWayBack, formatsOf, restartAll } from './rolling.mjs'
+import { checkWayBack, restartAll } from './rolling.mjs'
 import { whileClientsWrite } from './writer.mjs'
 
 const QUOTA_BYTES = 8_000_000

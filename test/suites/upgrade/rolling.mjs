@@ -4,14 +4,17 @@ import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { VERSION } from '../../../dist/base/version.js'
 import { FEATURES } from '../../../dist/consensus/features.js'
-import { changeMembers, command, isBefore, programOf, startAll } from '../../released/clusters.mjs'
+import {
+  changeMembers,
+  command,
+  formatsOf,
+  isBefore,
+  programOf,
+  startAll,
+} from '../../released/clusters.mjs'
 import { whileClientsWrite } from './writer.mjs'
 
 const DATA_REFUSED = 7
-
-/** The last release up to this one that had formats of its own. */
-export const formatsOf = (version) =>
-  Object.values(FEATURES).findLast((one) => !isBefore(version, one)) ?? '0.1.0'
 
 export async function rollingUpgrade(cluster, builds) {
   const { before, now, version } = builds

@@ -3,8 +3,15 @@
 import { deepEqual, equal, rejects } from 'node:assert/strict'
 import { EtcdClient } from '../../../dist/client/index.js'
 import { FEATURES } from '../../../dist/consensus/features.js'
-import { enableUsers, isBefore, putAsAnn, startAll, TIMEOUT_MS } from '../../released/clusters.mjs'
-import { checkWayBack, formatsOf, restartAll } from './rolling.mjs'
+import {
+  enableUsers,
+  formatsOf,
+  isBefore,
+  putAsAnn,
+  startAll,
+  TIMEOUT_MS,
+} from '../../released/clusters.mjs'
+import { checkWayBack, restartAll } from './rolling.mjs'
 
 /** More than `--snapshot-count`, so that the release before reads a snapshot of this build. */
 const WRITES = 400
