@@ -1,6 +1,6 @@
 // Members that join an upgraded cluster have new data directories. They must not take the cluster for a new one.
 import { equal } from 'node:assert/strict'
-import { changeMembers, command, startAll } from '../../released/clusters.mjs'
+import { changeMembers, command, formatsOf, startAll } from '../../released/clusters.mjs'
 import { checkWayBack, restartAll } from './rolling.mjs'
 
 export async function addAfterUpgrade(cluster, builds) {
@@ -11,7 +11,7 @@ export async function addAfterUpgrade(cluster, builds) {
   await command(cluster, now, 'put', 'key', 'value')
   for (const name of cluster.names) {
     const { upgrade } = await cluster.until(name, () => cluster.statusOf(name))
-    equal(upgrade.formedBy ?? version, version)
+    equal(upgrade.formedBy ?? formatsOf(version), formatsOf(version))
   }
   await checkWayBack(cluster, builds, version)
 }
