@@ -41,7 +41,7 @@ export interface Upgrade {
   readonly members: readonly Member[]
   /** The newest release whose formats the cluster writes. Members of earlier ones are refused. */
   readonly writes: string
-  /** The release that bootstrapped the cluster, if known. Its features need no `upgrade finish`. */
+  /** The release whose formats the cluster began with, if known. Its features need no `upgrade finish`. */
   readonly formedBy?: string
   /** The newest release whose formats any member can read. */
   readonly newest: string
@@ -146,8 +146,10 @@ export function summary(upgrade: Upgrade, wasFinished = upgrade.finished): strin
   const running = newestOf([newest, ...upgrade.members.flatMap(({ version }) => version ?? [])])
   if (wasFinished && running !== newest)
     return `There is nothing left to finish: ${running} has the formats of ${newest}. ${behind}`
-  if (formedBy === newest)
-    return `The cluster was formed by ${newest} and needs no upgrade. ${behind}`
+  if (formedBy === newest) {
+    const release = running === newest ? newest : `${newest} or later`
+    return `The cluster was formed by ${release} and needs no upgrade. ${behind}`
+  }
   if (finished) return `The upgrade to ${newest} is finished. ${behind}`
   return `${behind} To enable the features of ${newest}: quorate upgrade finish`
 }

@@ -51,6 +51,12 @@ it.each([
   expect(summary(upgrade)).toBe(`${text} Members of a release before 0.3.0 are refused.`)
 })
 
+it('does not take the release of its formats for the one that formed a new cluster', () => {
+  const members = [{ name: 'n1', version: '0.9.0', reads: '0.8.0' }]
+  const upgrade = { members, writes: '0.1.0', formedBy: '0.8.0', newest: '0.8.0', finished: false }
+  expect(summary({ ...upgrade, features: [] })).toMatch(/formed by 0.8.0 or later and needs no/)
+})
+
 it('reports nothing if the cluster does not answer', () => {
   expect(upgradeOf([{ endpoint: 'n1:1', error: 'refused' }])).toBeNull()
 })

@@ -526,7 +526,10 @@ export interface UpgradeStatus {
   readable: string[];
   /** Whether all of those features are enabled. */
   finished: boolean;
-  /** The release that formed the cluster, if this node knows it. Its formats are written from the first request on. */
+  /**
+   * The release that formed the cluster, if this node knows it. Its formats are written from the first request on.
+   * A release without new formats reports the release that introduced those it uses.
+   */
   formedBy?: string | undefined;
 }
 
