@@ -5,13 +5,14 @@ import { checkWayBack, restartAll } from './rolling.mjs'
 
 export async function addAfterUpgrade(cluster, builds) {
   const { now, version } = builds
+  const formats = formatsOf(version)
   await startAll(cluster)
   await restartAll(cluster, now)
   await changeMembers(cluster, now, version)
   await command(cluster, now, 'put', 'key', 'value')
   for (const name of cluster.names) {
     const { upgrade } = await cluster.until(name, () => cluster.statusOf(name))
-    equal(upgrade.formedBy ?? formatsOf(version), formatsOf(version))
+    equal(upgrade.formedBy ?? formats, formats)
   }
-  await checkWayBack(cluster, builds, version)
+  await checkWayBack(cluster, builds, formats)
 }
