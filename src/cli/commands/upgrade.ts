@@ -146,10 +146,8 @@ export function summary(upgrade: Upgrade, wasFinished = upgrade.finished): strin
   const running = newestOf([newest, ...upgrade.members.flatMap(({ version }) => version ?? [])])
   if (wasFinished && running !== newest)
     return `There is nothing left to finish: ${running} has the formats of ${newest}. ${behind}`
-  if (formedBy === newest) {
-    const release = running === newest ? newest : `${newest} or later`
-    return `The cluster was formed by ${release} and needs no upgrade. ${behind}`
-  }
+  if (formedBy === newest)
+    return `The cluster was formed by ${newest} or later and needs no upgrade. ${behind}`
   if (finished) return `The upgrade to ${newest} is finished. ${behind}`
   return `${behind} To enable the features of ${newest}: quorate upgrade finish`
 }
