@@ -5,7 +5,8 @@ import { etcdLease } from '../../../rpc/etcd-services.js'
 import { type Route, streaming, unary } from '../../../rpc/types.js'
 import type { EtcdBackend } from '../backend.js'
 import { type CommandParts, runCommand } from '../commands.js'
-import { notServing } from '../errors.js'
+import { etcdError, notServing } from '../errors.js'
+import type { CallerCredentials } from '../users/identity.js'
 import { KeepAlives, serveKeepAlives } from './keep-alives.js'
 import { randomLeaseId } from './lease-id.js'
 
@@ -21,7 +22,7 @@ export interface LeaseParts extends CommandParts {
 
 export function leaseRoutes(parts: LeaseParts): Route[] {
   const { LEASE_GRANT, LEASE_REVOKE, LEASE_TIME_TO_LIVE, LEASE_LEASES } = CommandTag
-  const { identity } = parts
+  const admitKeepAlive = keepAliveAdmission(parts)
   const keepAlives = new KeepAlives(parts.ownBackend ?? parts.backend, setImmediate)
   return [
     unary(etcdLease.leaseGrant, async (request, context) => {
@@ -39,14 +40,39 @@ export function leaseRoutes(parts: LeaseParts): Route[] {
       runCommand(parts, LEASE_LEASES, request, context),
     ),
     streaming(etcdLease.leaseKeepAlive, (stream, context) => {
-      const admit = (id: string): Promise<unknown> | null =>
-        identity?.enabled === true
-          ? identity.admit(context, { type: 'LeaseKeepAlives', request: { ids: [id] } })
-          : null
+      const admit = (id: string): Promise<unknown> | null => admitKeepAlive(context, id)
       if (parts.backend.serving()) serveKeepAlives(stream, keepAlives, parts.headers, admit)
       else stream.fail(notServing())
     }),
   ]
+}
+
+/**
+ * Returns the permission check for keep-alives. A restarted member that knows of no users catches
+ * up first, since the rest of its log may enable authentication. All keep-alives share that read.
+ */
+function keepAliveAdmission({
+  identity,
+  backend,
+}: LeaseParts): (call: CallerCredentials, id: string) => Promise<unknown> | null {
+  if (identity === undefined) return () => null
+  let replay: Promise<void> | null = null
+  const catchUp = async (): Promise<void> => {
+    const outcome = await backend.read(backend.commandTimeoutMs)
+    replay = null
+    if (outcome.type !== 'Ready' && outcome.type !== 'Unsupported') throw etcdError(outcome)
+  }
+  const check = async (call: CallerCredentials, id: string): Promise<void> => {
+    if (!identity.enabled) return
+    await identity.untilKnown(call)
+    await identity.admit(call, { type: 'LeaseKeepAlives', request: { ids: [id] } })
+  }
+  return (call, id) => {
+    if (identity.enabled) return check(call, id)
+    if (backend.caughtUp()) return null
+    replay ??= catchUp()
+    return replay.then(() => check(call, id))
+  }
 }
 
 /** Adds a random lease id to a LeaseGrant request if the client has not chosen one. */

@@ -1,5 +1,5 @@
 import { generateKeyPairSync } from 'node:crypto'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import {
   AlarmRequest,
   LeaseGrantRequest,
@@ -203,6 +203,38 @@ test('a lease is renewed by who may write its keys', async () => {
   expect(await renew(ann)).toMatchObject([{ ID: '7', TTL: 60 }])
   expect(await renew({})).toEqual([NO_USER])
   expect(member.kv.auth.enabled).toBe(true)
+})
+
+test.each([
+  ['without users', false, true, { ID: '7', TTL: 60 }],
+  ['with the permission', true, true, { ID: '7', TTL: 60 }],
+  ['without a user', true, false, NO_USER],
+])('a replaying member checks a keep-alive after the replay: %s', async (...row) => {
+  const [, hasUsers, hasToken, outcome] = row
+  const { privateKey, publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' })
+  const config = { algorithm: 'ES256', signingKey: privateKey, verifyingKey: publicKey, ttlMs: 1e6 }
+  const peer = callsOf()
+  await peer.enable()
+  const token = await new Jwts(config).sign({ name: 'ann', revision: peer.member.kv.auth.revision })
+  const { call, enable, member } = callsOf(undefined, new Jwts(config))
+  await call(etcdLease.leaseGrant, LeaseGrantRequest.encode({ ID: '7', TTL: '60' }).finish())
+  member.caughtUp = false
+  const { read } = member.backend
+  member.backend.read = async (timeoutMs) => {
+    member.backend.read = read
+    if (hasUsers) await enable()
+    return read(timeoutMs)
+  }
+  const { channel, close } = await member.serve()
+  onTestFinished(close)
+  const answer = await new Promise((resolve) => {
+    const stream = channel.stream(etcdLease.leaseKeepAlive, { metadata: hasToken ? { token } : {} })
+    stream.onMessage(resolve)
+    stream.onClose((error) => resolve(`${error?.code} ${error?.message}`))
+    stream.write({ ID: '7' })
+  })
+  expect([answer]).toMatchObject([outcome])
+  expect(member.kv.auth.enabled).toBe(hasUsers)
 })
 
 test('a lock needs the rights of its client, also for giving up its place', async () => {
