@@ -12,7 +12,7 @@ export const COMMITS = {
   '0.6.0': '84868b2c454bb8ed932528c9fb22c4b738a76b9d',
   '0.7.0': 'e21e9906ad07d60dbc9aa0182d85f51292e8d2ef',
   '0.8.0': 'f768b57afa0c80fc67d07d02365e2c5a09fe68c8',
-  '0.9.0': '3d80565a0552964d20b7e6aa9d9d7cdcd5616052',
+  '0.9.0': 'effd2dd39b02036169836f49302242078f10d967',
 }
 const ROOT = resolve(import.meta.dirname, '../../..')
 
