@@ -1,4 +1,4 @@
-# docker build --tag quorate:0.9.0 --file deploy/Dockerfile .
+# docker build --tag quorate:0.10.0 --file deploy/Dockerfile .
 # A test builds and runs this file with buildah, not with Docker.
 FROM node:24-slim AS build
 WORKDIR /quorate

@@ -8,7 +8,7 @@
 #   QUORATE_JOIN_TOKEN=TOKEN docker compose --file deploy/compose.yaml up --detach n3
 x-node: &node
   # No registry has the image: n1 builds it if it is missing.
-  image: quorate:0.9.0
+  image: quorate:0.10.0
   pull_policy: never
   read_only: true
   tmpfs: [/tmp]

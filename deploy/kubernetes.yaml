@@ -98,7 +98,7 @@ spec:
           labelSelector: { matchLabels: { app: quorate } }
       containers:
         - name: quorate
-          image: quorate:0.9.0
+          image: quorate:0.10.0
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:

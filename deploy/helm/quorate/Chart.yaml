@@ -1,5 +1,5 @@
 apiVersion: v2
 name: quorate
 description: A Raft cluster with etcd's API that replaces lost members automatically
-version: 0.9.0
-appVersion: 0.9.0
+version: 0.10.0
+appVersion: 0.10.0
