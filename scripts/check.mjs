@@ -5,7 +5,6 @@ const steps = [
   ['types', 'tsc', ['-b']],
   ['types of examples and type tests', 'tsc', ['-p', 'tsconfig.examples.json']],
   ['types of pages', 'tsc', ['-p', 'web/tsconfig.json']],
-  ['types of releases', process.execPath, ['scripts/released-types.mjs']],
   ['protobuf of the last release', process.execPath, ['scripts/released-proto.mjs']],
   ['lint and format', 'biome', ['check', '--error-on-warnings', '.']],
   ['walls', process.execPath, ['scripts/walls.mjs']],

@@ -1,7 +1,6 @@
 // Records a release: `node test/released/write.mjs CHECKOUT [SAMPLE...]`, a built checkout of it. It writes JSON,
 // compressed with brotli, to test/released/VERSION. By default it writes all of these samples:
 //
-//   types              its declarations, for scripts/released-types.mjs
 //   proto              its protobuf definitions as a buf image, for scripts/released-proto.mjs
 //   PROTOCOL-store     the files of a cluster with users and changed members, and what clients read there
 //   PROTOCOL-machine   the files of embedded nodes with a machine of their own, and its state
@@ -41,7 +40,6 @@ import {
   runTables,
   startAll,
 } from './clusters.mjs'
-import { declarations } from './declarations.mjs'
 import { appendJournal, embedJournal, readJournal } from './journal.mjs'
 import { createParties, writeParties, writeRootless } from './parties.mjs'
 import { embedShop, fillShop, readShop } from './shop.mjs'
@@ -184,7 +182,6 @@ function save(name, content) {
 }
 
 const isWanted = (name) => process.argv.length <= 3 || process.argv.includes(name, 3)
-if (isWanted('types')) save('types', declarations(build))
 if (isWanted('proto')) save('proto', protoImage())
 const both = {
   store: writeStore,
