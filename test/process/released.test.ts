@@ -148,7 +148,7 @@ describe.each(['raft', 'pbft'] as const)('over %s', (protocol) => {
     const pki = (name: string) => join(cluster.root, 'pki', name)
     for (const { name, dataDir, endpoint } of cluster.nodes) {
       const keys = { clusterFile: pki('cluster.json'), keyFile: pki(`${name}.key`) }
-      const door = { frontDoorKeyFile: pki('door.key') }
+      const door = { clientKeyFile: pki('door.key') }
       const node = await createNode({
         ...{ name, peers, protocol, dataDir, listenPeer: peers[name] ?? '' },
         ...(name === 'n1' ? { listenClient: endpoint } : {}),

@@ -41,10 +41,9 @@ export async function createCluster(build, { isKeyless = false, pkiFlags = [], .
   }
   const keys = {
     clusterFile: pkiFile(options, 'cluster.json'),
-    // Every release knows these names of the flags.
     flags: (name) => [
-      ...['--key-file', pkiFile(options, `${name}.key`)],
-      ...(isKeyless ? [] : ['--front-door-key-file', pkiFile(options, 'door.key')]),
+      ...['--signing-key-file', pkiFile(options, `${name}.key`)],
+      ...(isKeyless ? [] : ['--client-signing-key-file', pkiFile(options, 'door.key')]),
     ],
   }
   return await LocalCluster.create({ ...options, keys, program: programOf(build) })

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 const RETRY_MS_MAX = 60_000
 
 /** The state is all commands in a row, so it shows one that is lost, repeated or out of order. */
-class Journal {
+export class Journal {
   #bytes = Buffer.alloc(0)
 
   apply(command) {
@@ -43,7 +43,7 @@ export function embed(createNode, cluster, name, machine) {
   const pbft = {
     clusterFile: pki('cluster.json'),
     keyFile: pki(`${name}.key`),
-    frontDoorKeyFile: pki('door.key'),
+    clientKeyFile: pki('door.key'),
   }
   return createNode({
     ...{ name, peers, protocol, dataDir: cluster.node(name).dataDir, listenPeer: peers[name] },
