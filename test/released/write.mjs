@@ -2,6 +2,7 @@
 // compressed with brotli, to test/released/VERSION. By default it writes all of these samples:
 //
 //   proto              its protobuf definitions as a buf image, for scripts/released-proto.mjs
+//   logs               a log for each replay rule of logs.mjs, with its results and hashes
 //   PROTOCOL-store     the files of a cluster with users and changed members, and what clients read there
 //   PROTOCOL-machine   the files of embedded nodes with a machine of their own, and its state
 //   PROTOCOL-defined   the same with the defined machine of shop.mjs
@@ -41,6 +42,7 @@ import {
   startAll,
 } from './clusters.mjs'
 import { appendJournal, embedJournal, readJournal } from './journal.mjs'
+import { recordLogs } from './logs.mjs'
 import { createParties, writeParties, writeRootless } from './parties.mjs'
 import { embedShop, fillShop, readShop } from './shop.mjs'
 
@@ -183,6 +185,7 @@ function save(name, content) {
 
 const isWanted = (name) => process.argv.length <= 3 || process.argv.includes(name, 3)
 if (isWanted('proto')) save('proto', protoImage())
+if (isWanted('logs')) save('logs', await recordLogs(build))
 const both = {
   store: writeStore,
   machine: writeMachine,
