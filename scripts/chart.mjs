@@ -14,7 +14,7 @@ const HEADER = `# Written by \`node scripts/chart.mjs\` from ${CHART}.
 #   kubectl wait pod/quorate-0 --for=jsonpath={.status.phase}=Running --timeout=5m
 #   kubectl exec quorate-0 -- quorate init
 #
-# A cluster that runs from the manifest of 0.3.0 takes other steps: see docs/upgrades.md.
+# Before you apply this over a running cluster, read docs/upgrades.md.
 `
 
 function manifest() {

@@ -8,8 +8,6 @@ import { unknownNames } from './page-names.mjs'
 
 const COLUMNS_MAX = 120
 const HISTORY = /\bat commit [0-9a-f]{7}|\buntil now\b|\bfound by\b|\bno longer\b.*\bused to\b/i
-/** Messages of earlier releases name these pages, so each stays as a link. */
-const MOVED = ['fault-injection.md', 'pbft.md', 'your-own-system.md']
 
 const root = resolve(import.meta.dirname, '..')
 const { files: packaged } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
@@ -142,6 +140,6 @@ function checkIndex() {
   const listed = [...index.matchAll(/\]\(([^)#]+)/g)].map(([, name]) => name)
   const names = below('docs', /\.md$/).map((page) => page.split(/[\\/]/).slice(1, 3).join('/'))
   for (const name of new Set(names))
-    if (!['README.md', ...MOVED, ...listed].includes(name))
+    if (!['README.md', ...listed].includes(name))
       problems.push(`docs/README.md: does not list ${name}`)
 }

@@ -12,7 +12,7 @@ groups:
           description: >-
             While the alarm CORRUPT is active, every write is refused. `quorate status` names the cause. See
             docs/something-is-wrong.md#corrupt
-      # Gateways and releases before 0.5.0 have only etcd's metric.
+      # Gateways have only etcd's metric.
       - alert: QuorateNoLeader
         expr: |-
           max without (kind) (quorate_problem{kind="no-quorum"}) == 1

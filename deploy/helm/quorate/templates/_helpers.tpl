@@ -1,6 +1,6 @@
 {{/*
 What `lookup` finds is kept in the context, since each call asks the API server. `helm upgrade --reuse-values` brings
-the defaults of the installed chart, so a value that 0.4.0 lacks may be missing.
+the defaults of the installed chart, so a value that an older chart lacks may be missing.
 */}}
 
 {{/* Empty under `helm template`, which renders each time as an installation. Only an API server returns a list. */}}
@@ -20,7 +20,7 @@ the defaults of the installed chart, so a value that 0.4.0 lacks may be missing.
 {{- end }}
 
 {{/*
-A dependency leaves the release's name to the application. In 0.4.0 it took that name, and another one would give it
+A dependency leaves the release's name to the application. An older chart took that name, and another one would give it
 empty volumes. Such a release shows by its objects, or under `helm template` by the two values that it needed.
 */}}
 {{- define "quorate.defaultName" -}}
