@@ -10,6 +10,7 @@ const steps = [
   ['walls', process.execPath, ['scripts/walls.mjs']],
   ['pages', process.execPath, ['scripts/pages.mjs']],
   ['code blocks', process.execPath, ['scripts/blocks.mjs']],
+  ['code blocks of the last release', process.execPath, ['scripts/released-blocks.mjs']],
   ['page of flags', process.execPath, ['scripts/flags.mjs', '--check']],
   ['references', process.execPath, ['scripts/references.mjs', '--check']],
   ['generated code', process.execPath, ['scripts/gen.mjs', '--check']],

@@ -1,6 +1,6 @@
 // Gives each block to the check of its language.
 import { commandProblems } from './commands.mjs'
-import { codeProblems } from './compile.mjs'
+import { codeProblems, isCode } from './compile.mjs'
 import { jsonProblems, yamlProblems } from './data.mjs'
 
 const CHECKS = {
@@ -13,7 +13,6 @@ const CHECKS = {
   text: ['of text', () => []],
 }
 
-const isCode = ({ language }) => language === 'ts' || language === 'js'
 /** The references copy these from the compiler's output and from the definitions of the commands. */
 const isSignature = ({ page, language }) =>
   language.endsWith(' signature') && /^docs\/reference\/(api\/|cli\.md)/.test(page)

@@ -20,24 +20,33 @@ const PARSED = new Error('parsed')
 const { scripts } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'))
 
 export async function commandProblems({ language, text }) {
-  const joined = text.replaceAll('\\\n', ' ')
-  // After a prompt, the other lines are output.
-  const prompted = joined.match(/(?<=^\$ ).*/gm)
-  if (language === 'console' && prompted === null) return ['no line begins with "$ "']
-  const commands = commandsOf(prompted?.join('\n') ?? joined)
+  if (language === 'console' && !/^\$ /m.test(text)) return ['no line begins with "$ "']
+  const commands = commandsOf(text)
   const [first] = commands[0] ?? ['#']
   if (language === 'indented' && !PROGRAMS.includes(first) && !first.startsWith('--'))
     return [`"${first}" is no known program: put the block into a fence with its language`]
+  return await problemsOf(commands, (words) => scriptProblem(words) ?? quorateProblem(words))
+}
+
+/** Checks only the `quorate` commands of a block. */
+export function quorateProblems({ text }) {
+  return problemsOf(commandsOf(text), quorateProblem)
+}
+
+async function problemsOf(commands, check) {
   const problems = []
   for (const words of commands) {
-    const problem = scriptProblem(words) ?? (await quorateProblem(words))
+    const problem = await check(words)
     if (problem !== undefined) problems.push(`${words.join(' ')}: ${problem}`)
   }
   return problems
 }
 
 /** Returns the words of each command, without variables before it, redirections, and the times of a crontab. */
-function commandsOf(text) {
+function commandsOf(block) {
+  const joined = block.replaceAll('\\\n', ' ')
+  // After a prompt, the other lines are output.
+  const text = joined.match(/(?<=^\$ ).*/gm)?.join('\n') ?? joined
   const commands = [[]]
   const words = text.replace(/^([\d*/,-]+ ){5}/gm, '').match(WORD) ?? []
   for (let at = 0; at < words.length; at++) {

@@ -7,8 +7,9 @@ import { parseSync } from 'rolldown/utils'
 import { ENTRY_POINTS } from '../entry-points.mjs'
 import { ROOT } from './read.mjs'
 
-const CONTEXT = readFileSync(join(import.meta.dirname, 'context.ts'), 'utf8')
 const read = (path) => readFileSync(join(ROOT, path), 'utf8')
+const CONTEXT_FILE = 'scripts/blocks/context.ts'
+const CONTEXT = read(CONTEXT_FILE)
 
 /** By page: whether a suite of .ci/long runs this block. */
 const SUITES = {
@@ -51,52 +52,61 @@ const compilerOptions = {
   ]),
 }
 
-/** Returns a line for each problem. */
-export function codeProblems(blocks) {
-  const modules = blocks.map((block, i) => moduleOf(block, i, blocks))
-  const problems = modules.flatMap((module) =>
-    ruleProblems(module).map((problem) => `${module.page}:${module.line}: ${problem}`),
+export const isCode = ({ language }) => language === 'ts' || language === 'js'
+export const isRunBySuite = (block, all) => SUITES[block.page]?.(block, all) ?? false
+
+/** Returns a line for each problem of today's pages. */
+export function codeProblems(given) {
+  const blocks = given.map((block) => ({ ...block, isInSuite: isRunBySuite(block, given) }))
+  const problems = blocks.flatMap((block) =>
+    ruleProblems(block).map((problem) => `${block.page}:${block.line}: ${problem}`),
   )
-  if (UNCHECKED.test(CONTEXT)) problems.push('scripts/blocks/context.ts: turns the types off')
-  const sample = { path: 'context.mts', declared: namesIn(parseSync('context.ts', CONTEXT)) }
-  const files = modules.map((module) => [module.path, sourceOf(module, modules, sample)])
-  for (const error of compile([[sample.path, CONTEXT], ...files])) {
-    const [, path, line, message] = /^(.*?)\((\d+),\d+\): error (.*)/s.exec(error) ?? []
-    const module = modules.find((one) => one.path === path)
-    if (module === undefined) problems.push(error.replace(sample.path, 'scripts/blocks/context.ts'))
-    else if (!isExcused(module, message)) problems.push(`${module.page}:${line}: ${message}`)
-  }
-  return problems
+  if (UNCHECKED.test(CONTEXT)) problems.push(`${CONTEXT_FILE}: turns the types off`)
+  return [...problems, ...typeProblems(blocks, CONTEXT)]
 }
 
-function moduleOf(block, i, all) {
-  const { language, hidden, text, file, prints } = block
-  const isInSuite = SUITES[block.page]?.(block, all) ?? false
+/** Returns a line for each error of the compiler. `context` is the text of a context.ts. */
+export function typeProblems(blocks, context) {
+  if (blocks.length === 0) return []
+  const modules = blocks.map(moduleOf)
+  const sample = { path: 'context.mts', declared: namesIn(parseSync('context.ts', context)) }
+  const files = modules.map((module) => [module.path, sourceOf(module, modules, sample)])
+  return compile([[sample.path, context], ...files]).flatMap((error) => {
+    const [, path, line, message] = /^(.*?)\((\d+),\d+\): error (.*)/s.exec(error) ?? []
+    if (path === sample.path) return `${CONTEXT_FILE}:${line}: ${message}`
+    const module = modules.find((one) => one.path === path)
+    if (module === undefined) return error
+    return isExcused(module, message) ? [] : `${module.page}:${line}: ${message}`
+  })
+}
+
+const isRun = ({ isInSuite, prints }) => isInSuite || prints !== undefined
+
+function moduleOf(block, i) {
+  const { language, hidden, text, file } = block
   const isTyped = language === 'ts' || hidden !== ''
   return {
     ...block,
-    isInSuite,
-    isRun: isInSuite || prints !== undefined,
-    isWhole: isInSuite || prints !== undefined || (file !== undefined && hidden === ''),
+    isWhole: isRun(block) || (file !== undefined && hidden === ''),
     path: `${i}.${file?.endsWith('.cjs') ? 'c' : 'm'}${isTyped ? 'ts' : 'js'}`,
     declared: namesIn(parseSync('block.mts', `${text}\n${hidden}`)),
   }
 }
 
-function ruleProblems({ language, text, hidden, prints, isRemote, isRun }) {
+function ruleProblems(block) {
+  const { language, text, hidden, prints, isRemote } = block
   const problems = parseSync(`block.m${language}`, text).errors.map(({ message }) => message)
   if (UNCHECKED.test(`${text}\n${hidden}`)) problems.push('it turns the types off')
   if (isRemote && prints !== undefined) problems.push('it names another host, and must not be run')
   const isProgram = hidden === '' && /from 'quorate/.test(text) && PRINTS.test(text)
-  if (isProgram && !isRun && !isRemote)
+  if (isProgram && !isRun(block) && !isRemote)
     problems.push('a program needs `<!-- prints: OUTPUT -->` above it, so that it is run')
   return problems
 }
 
-function isExcused({ language, isRun, isInSuite }, message) {
-  return (
-    (language === 'js' && isRun && UNTYPED.test(message)) || (isInSuite && FRAMEWORK.test(message))
-  )
+function isExcused(block, message) {
+  if (block.isInSuite && FRAMEWORK.test(message)) return true
+  return block.language === 'js' && isRun(block) && UNTYPED.test(message)
 }
 
 /** Returns the names that a module declares or imports at its top. */

@@ -11,15 +11,15 @@ const PRINTS = /^prints(?: as ([^:\n]+))?:\s*(.*)$/s
 const REMOTE =
   /\bs3:|:\/\/(?!127\.0\.0\.1\b|localhost\b)|\b(?!127\.0\.0\.1\b)\d+(\.\d+){3}\b|['"`](?!localhost:)[a-z][\w.-]*:\d+/
 
-export function readBlocks() {
+export function readBlocks(checkout = ROOT) {
   const below = (folder) =>
-    readdirSync(join(ROOT, folder), { recursive: true }).map(
+    readdirSync(join(checkout, folder), { recursive: true }).map(
       (name) => `${folder}/${name.replaceAll('\\', '/')}`,
     )
   const folders = ['docs', 'examples', 'deploy', 'scenarios']
-  return [...readdirSync(ROOT), ...folders.flatMap(below), 'test/README.md']
+  return [...readdirSync(checkout), ...folders.flatMap(below), 'test/README.md']
     .filter((path) => path.endsWith('.md') && !path.includes('node_modules'))
-    .flatMap((page) => blocksOf(page, readFileSync(join(ROOT, page), 'utf8')))
+    .flatMap((page) => blocksOf(page, readFileSync(join(checkout, page), 'utf8')))
 }
 
 /** `line` is that of the first line of `text`. An indented block has the language `indented`. */

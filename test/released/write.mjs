@@ -1,6 +1,7 @@
 // Records a release: `node test/released/write.mjs CHECKOUT [SAMPLE...]`, a built checkout of it. It writes JSON,
 // compressed with brotli, to test/released/VERSION. By default it writes all of these samples:
 //
+//   blocks             the code blocks of its user docs, for scripts/released-blocks.mjs
 //   proto              its protobuf definitions as a buf image, for scripts/released-proto.mjs
 //   logs               a log for each replay rule of logs.mjs, with its results and hashes
 //   PROTOCOL-store     the files of a cluster with users and changed members, and what clients read there
@@ -14,6 +15,8 @@
 //   raft-forked        the same with a fork
 //   pbft-parties       the files of the cluster in parties.mjs, its backup, and what its application reads
 //   pbft-rootless      the same without a root, and its signed changes
+//
+// `blocks` and `proto` replace those of earlier releases. All other samples are stored data, and stay.
 import { execFileSync } from 'node:child_process'
 import {
   mkdirSync,
@@ -27,6 +30,7 @@ import {
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { brotliCompressSync } from 'node:zlib'
+import { recordBlocks } from '../../scripts/blocks/released.mjs'
 import { writeForked, writeUndone } from './archives.mjs'
 import {
   AUTO_JOIN,
@@ -44,6 +48,7 @@ import {
 import { appendJournal, embedJournal, readJournal } from './journal.mjs'
 import { recordLogs } from './logs.mjs'
 import { createParties, writeParties, writeRootless } from './parties.mjs'
+import { isBefore, releasesWith, sampleFile } from './samples.mjs'
 import { embedShop, fillShop, readShop } from './shop.mjs'
 
 /** Changed members have their addresses in the data. No other test and no `quorate dev` picks these ports. */
@@ -68,7 +73,7 @@ async function writeStore(cluster) {
   }
   await startAll(cluster)
   await command(cluster, build, 'upgrade', 'finish')
-  await changeMembers(cluster, build, VERSION)
+  await changeMembers(cluster, build)
   const users = await enableUsers(cluster, build)
   if (cluster.protocol === 'raft')
     headers.authorization = (
@@ -178,13 +183,19 @@ function protoImage() {
 }
 
 function save(name, content) {
-  const folder = join(import.meta.dirname, VERSION)
-  mkdirSync(folder, { recursive: true })
-  writeFileSync(join(folder, `${name}.json.br`), brotliCompressSync(JSON.stringify(content)))
+  mkdirSync(join(import.meta.dirname, VERSION), { recursive: true })
+  writeFileSync(sampleFile(VERSION, name), brotliCompressSync(JSON.stringify(content)))
+}
+
+function replace(name, content) {
+  for (const release of releasesWith(name))
+    if (isBefore(release, VERSION)) rmSync(sampleFile(release, name))
+  save(name, content)
 }
 
 const isWanted = (name) => process.argv.length <= 3 || process.argv.includes(name, 3)
-if (isWanted('proto')) save('proto', protoImage())
+if (isWanted('blocks')) replace('blocks', recordBlocks(build))
+if (isWanted('proto')) replace('proto', protoImage())
 if (isWanted('logs')) save('logs', await recordLogs(build))
 const both = {
   store: writeStore,
