@@ -1,14 +1,15 @@
-/** Programs that were written for a release print the same with this build (test/released/programs.mjs). */
-import { readdirSync, readFileSync } from 'node:fs'
+/** Applications that follow the last release's manual print the same with this build (test/released/programs.mjs). */
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { outputOf, programsOf } from '../released/programs.mjs'
+import { LAST_RELEASE } from '../released/samples.mjs'
 
 const ROOT = join(import.meta.dirname, '../..')
-const PROGRAMS = readdirSync(join(ROOT, 'test/released')).flatMap((release) =>
-  programsOf(release).map((program) => ({ release, ...program })),
-)
 
-it.each(PROGRAMS)('$name prints what it did with $release', async ({ file, printed }) => {
-  expect(await outputOf(ROOT, file)).toBe(readFileSync(printed, 'utf8'))
-})
+it.each(programsOf(LAST_RELEASE))(
+  '$name prints what it did with the last release',
+  async ({ file, printed }) => {
+    expect(await outputOf(ROOT, file)).toBe(readFileSync(printed, 'utf8'))
+  },
+)

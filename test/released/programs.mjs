@@ -1,9 +1,8 @@
-// Programs that were written for a release, in VERSION/programs. NAME.txt is what NAME.mjs prints with that release.
+// Applications that follow the last release's manual, in VERSION/programs. NAME.txt is what NAME.mjs prints with it.
 // `node test/released/programs.mjs CHECKOUT` writes these files for the release in that built checkout.
 import { execFile } from 'node:child_process'
 import {
   cpSync,
-  existsSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
@@ -21,7 +20,7 @@ const RUN_MS_MAX = 120_000
 
 export function programsOf(release) {
   const folder = join(import.meta.dirname, release, 'programs')
-  return (existsSync(folder) ? readdirSync(folder) : [])
+  return readdirSync(folder)
     .filter((name) => name.endsWith('.mjs'))
     .map((name) => ({
       name,
