@@ -62,7 +62,6 @@ export const TABLES_MARKS = {
   'index-queried': 'a query of an index was compared with its table',
   'index-dropped': 'an index was dropped',
   'duplicate-refused': 'a unique index refused a write',
-  'old-writer-refused': 'a writer of a release without indexes was refused',
   'cron-repeated': 'a run of a cron got another attempt',
   'cron-at-summer-time': 'a daily cron ran at a change of summer time',
 } as const

@@ -64,24 +64,17 @@ export const BUGS: Bugs = {
   },
   'index-answers-while-it-is-filled': {
     file: 'tables/engine/indexing.ts',
-    find: "stored?.state !== 'ready' || isBreached",
-    replace: 'stored === undefined || isBreached',
+    find: "stored?.state !== 'ready'",
+    replace: 'stored === undefined',
     why: 'A query gets the rows that the index has so far.',
     caughtBy: { mode, test: ofChanges('wait within their time') },
-  },
-  'index-ignores-a-late-old-writer': {
-    file: 'tables/engine/fence.ts',
-    find: 'receipts.length > 0 || gapMs',
-    replace: 'gapMs',
-    why: 'A writer of 0.4.0 that had no receipt at the first index commits unnoticed.',
-    caughtBy: { mode, rare: true, test: ofChanges('that had no receipt') },
   },
   'index-mended-without-a-sweep': {
     file: 'tables/indexes/filling.ts',
     find: 'for (const entry of stale) run.set(entry, undefined)',
     replace: '',
-    why: 'The entries of the values that an old writer has replaced stay.',
-    caughtBy: { mode, rare: true, test: ofChanges('that had no receipt') },
+    why: 'The entries of the values that another tool has replaced stay.',
+    caughtBy: { test: ofChanges('finds and repairs') },
   },
   'index-filled-from-the-reserve': {
     file: 'tables/indexes/filling.ts',

@@ -128,11 +128,4 @@ export const BUGS: Bugs = {
       test: { file: 'node/batch-socket.test.ts', title: 'keeps few bytes for a process' },
     },
   },
-  'tables-fence-of-an-old-revision': {
-    file: 'tables/engine/fence.ts',
-    find: 'store.fence?.reader === snapshot.reader',
-    replace: 'store.fence !== null',
-    why: 'A query of an index misses a write of 0.4.0.',
-    caughtBy: { test: { file: 'tables/direct.test.ts', title: 'once for each revision' } },
-  },
 }

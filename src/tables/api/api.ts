@@ -185,7 +185,7 @@ export interface DeadJob {
   readonly attempts: number
   /** Why the last attempt failed. */
   readonly error: string
-  /** When the last attempt failed. Absent if a 0.4.0 worker ran the job. */
+  /** When the last attempt failed. Absent in older jobs. */
   readonly failedAt?: Date
   /** The stack trace of the handler's error and its causes. Omitted if the store was full. */
   readonly stack?: string

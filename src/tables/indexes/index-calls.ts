@@ -11,8 +11,7 @@ import { type IndexId, indexError, isSameIndex } from '../format/catalog.js'
 import { indexEntryOf, indexFolderOf, rowKeyOf } from '../format/entries.js'
 import { startingWith, tableAndKeyOf } from '../format/paths.js'
 import { parseStoredValue } from '../format/values.js'
-import { compareWithRows, duplicatesAmong } from './filling.js'
-import { restartIndexBuild } from './keeper.js'
+import { compareWithRows, duplicatesAmong, progressPathOf } from './filling.js'
 import { isOutdated } from './outdated.js'
 
 const FINDINGS_MAX = 100
@@ -33,7 +32,8 @@ export async function setIndexStateAndWait(
     const all = (await readCatalog(run)) ?? []
     const index = all.find((one) => isSameIndex(one, named))
     if (index === undefined || index.state === 'dropping') return index !== undefined
-    writeCatalog(run, all.with(all.indexOf(index), restartIndexBuild(run, index, state)))
+    run.set(progressPathOf(index), undefined)
+    writeCatalog(run, all.with(all.indexOf(index), { ...index, state }))
     return true
   }
   if (!(await engine.write(({ run }) => begin(run), options, 'indexes'))) return false

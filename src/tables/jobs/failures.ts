@@ -108,7 +108,7 @@ export function completeJob(transaction: Transaction, path: string, job: StoredJ
   transaction.set(path, next && serializeJob(next))
 }
 
-/** Returns the failure details of a dead job. 0.4.0 stored neither the time nor the stack. */
+/** Returns the failure details of a dead job. The time and the stack are absent in older jobs. */
 export function failureOf(job: StoredJob): Omit<DeadJob, 'id' | 'data'> {
   const { attempts, error, failed, stack } = job
   return {

@@ -117,7 +117,7 @@ async function followTime({ transaction }: TransactionScope, later: Span): Promi
   if (dueAt < transaction.validUntil) transaction.validUntil = dueAt
 }
 
-/** Returns the timer keys of running jobs. Skips stale markers, left when 0.4.0 cancels a job. */
+/** Returns the timer keys of running jobs. Older stores can have markers without a job. */
 async function claimsOf(run: TransactionRun, queue: string, span: Span): Promise<string[]> {
   const marks = await run.list(span, { limit: Number.POSITIVE_INFINITY })
   const timers = marks.map(

@@ -214,7 +214,7 @@ export class QueueWorker {
     return batch
   }
 
-  /** Deletes the running-job markers left when 0.4.0 cancels, replaces or takes over a job. */
+  /** Deletes expired running-job markers. Older stores can have some that no job would delete. */
   async #clearMarks(transaction: Transaction): Promise<void> {
     const folder = this.#uncleared
     if (folder === null) return

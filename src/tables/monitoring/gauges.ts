@@ -51,7 +51,7 @@ export async function readGauges(
       paths.count(spans.dead),
       lateMs(spans.waiting),
     ])
-    // Cap the count, because 0.4.0 leaves a job's running marker behind when it cancels the job.
+    // Cap the count, because older stores can have running-job markers without a job.
     const running = Math.min(marks, notDue)
     return { queue, jobs: { waiting, delayed: notDue - running, running, dead }, waitedMs }
   }

@@ -377,15 +377,12 @@ describe('a query of an index', () => {
     return { node, db, list }
   }
 
-  it('looks for writers of 0.4.0 once for each revision', async () => {
-    const { node, db, list } = await withIndex()
+  it('reads two ranges for a query', async () => {
+    const { node, list } = await withIndex()
     const { ranges } = node.machine.counts
     await list()
     // The list of indexes, and the entries.
     expect(node.machine.counts.ranges - ranges).toBe(2)
-    void node.set('rows/a', '{"row":{"v":1}}')
-    await node.set('~writers/1', 'committed')
-    expect(await db.read(({ rows }) => rows.by.v.count())).toBe(1)
   })
 
   it('is not affected by what a program does to its list of indexes', async () => {

@@ -55,7 +55,7 @@ function place() {
         ({ key, value }) =>
           `${Buffer.from(key).toString().slice(prefix.length)} ${Buffer.from(value)}`,
       )
-      .filter((line) => !/^(~writers|~turns|~indexes\/fence|\S*~deleted )/.test(line))
+      .filter((line) => !/^(~writers|~turns|\S*~deleted )/.test(line))
   return { prefix, tables, open, dump }
 }
 

@@ -1,6 +1,6 @@
-/** Indexes that are added, dropped and verified beside other instances, old releases and tools. */
+/** Indexes that are added, dropped and verified beside other instances and tools. */
 import { describe, expect, it } from 'vitest'
-import { ClientError, compare, op } from '../../../src/client/index.js'
+import { ClientError, op } from '../../../src/client/index.js'
 import { TxnRequest } from '../../../src/gen/etcd/api/etcdserverpb/rpc.js'
 import { KV_ERRORS } from '../../../src/machine/kv/errors.js'
 import { mayBypassNoSpace, storesValues } from '../../../src/machine/kv/reserve.js'
@@ -216,67 +216,45 @@ describe('a full store', () => {
   })
 })
 
-describe('a writer of 0.4.0', () => {
-  /** Commits as that release does with a plain `set`. test/suites/tables/releases.mjs has the real one. */
-  async function oldWriter(store: SharedStore) {
-    const { ID: lease } = await store.grant(600)
-    const receipt = `/tables/~writers/${lease}`
-    let version = 0
-    return async (v: number): Promise<boolean> => {
-      const txn = store.txn().if(compare.version(receipt, '=', version))
-      const row = op.put(`/tables/${ROW_1}`, `{"row":{"v":${v}}}`)
-      const { succeeded } = await txn.success(op.put(receipt, 'committed', { lease }), row).commit()
-      if (succeeded) version++
-      return succeeded
-    }
-  }
-
-  it('commits until the first index, and not after it', async () => {
-    const { store, old } = await filled(3)
-    const set = await oldWriter(store)
-    expect(await set(5)).toBe(true)
-    await store.open(plain).write(({ rows }) => rows.delete(2))
-    expect(await set(-1)).toBe(true)
-    const db = store.open(ordinary)
-    expect(await keysOf(db)).toEqual([1, 0])
-    expect(await set(7)).toBe(false)
-    await old.write(({ rows }) => rows.delete(0))
-  })
-
-  it('that had no receipt gets its writes into the index before the next query', async () => {
+describe('an older store', () => {
+  it('with a fence record and fenced receipts keeps its index', async () => {
     const { store } = await filled(3)
-    const set = await oldWriter(store)
+    await keysOf(store.open(ordinary))
+    const [looked, until] = ['2020-01-01T00:00:00.000Z', '2020-01-01T00:12:00.000Z']
+    await store.set('~indexes/fence', JSON.stringify({ looked, until }))
+    await store.set('~writers/1', 'fenced')
+    const catalog = async () => {
+      const { responses } = await store.txn().success(op.get('/tables/~indexes/all')).commit()
+      return Object(responses[0]?.response?.value).kvs
+    }
+    const before = await catalog()
     const db = store.open(ordinary)
-    await keysOf(db)
-    expect([await set(5), await set(6)]).toEqual([true, true])
+    await db.write(({ rows }) => rows.set(1, { v: 5 }))
     expect(await keysOf(db)).toEqual([0, 2, 1])
-    expect(await db.verifyIndex('rows', 'v')).toEqual({ rows: 3, ...RIGHT })
-    expect(await set(7)).toBe(false)
+    expect(await catalog()).toEqual(before)
+    expect(store.errors).toEqual([])
   })
 
-  it('is assumed if no instance has looked while its receipt could have come and gone', async () => {
+  it('with an unfinished rebuild has a correct index at the first query', async () => {
     const { store } = await filled(3)
     const first = store.open(ordinary)
     await keysOf(first)
+    const indexes = (await first.indexes()).map((index) => ({ ...index, state: 'mending' }))
     await first.close()
     await store.set(ROW_1, '{"row":{"v":5}}')
-    const later = store.open(ordinary, () => Date.now() + 3_600_000)
-    expect(await keysOf(later)).toEqual([0, 2, 1])
-    expect(await store.dump('~indexes/fence')).toEqual({})
+    await store.set('~indexes/all', JSON.stringify({ indexes }))
+    const db = store.open(ordinary)
+    expect(await keysOf(db)).toEqual([0, 2, 1])
+    expect(await db.verifyIndex('rows', 'v')).toEqual({ rows: 3, ...RIGHT })
   })
+})
 
-  it('is not assumed while an instance keeps looking', async () => {
-    stopTime()
-    const { store, old } = await filled(3)
-    store.open(ordinary)
-    await settle()
-    await pass(1_000)
-    const catalog = () => store.txn().success(op.get('/tables/~indexes/all')).commit()
-    const { responses } = await catalog()
-    expect(await old.indexes()).toMatchObject([{ state: 'ready' }])
-    await pass(14 * 60_000, 60_000)
-    expect(await store.dump('~indexes/fence')).toEqual({})
-    const kvsOf = (all: typeof responses) => Object(all[0]?.response?.value).kvs
-    expect(kvsOf((await catalog()).responses)).toEqual(kvsOf(responses))
-  })
+it('recreates a dropped index within a minute in an idle instance that declares it', async () => {
+  stopTime()
+  const { store, old } = await filled(3)
+  await keysOf(store.open(ordinary))
+  await old.dropIndex('rows', 'v')
+  expect(await old.indexes()).toEqual([])
+  await pass(61_000, 1_000)
+  expect(await old.indexes()).toMatchObject([{ name: 'v', state: 'ready' }])
 })

@@ -100,7 +100,7 @@ it('counts a job as waiting whose claim has run out', async () => {
   expect(await counts(later)).toEqual({ ...NONE, waiting: 1 })
 })
 
-it('ignores a mark that 0.4.0 has left, and a new worker deletes it', async () => {
+it('ignores a running mark without a job, and a new worker deletes it', async () => {
   const { store, db, add } = instance()
   await store.set(`jobs~running/${new Date(db.now() + 1_000).toISOString()}/jobs/gone`, '')
   await add('a', 2_000)

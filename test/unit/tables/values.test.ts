@@ -126,6 +126,28 @@ describe('a Date', () => {
     },
   )
 
+  it('that is a default is stored once, in the data of its job', async () => {
+    const store = new SharedStore()
+    const db = store.open({ jobs: queue(z.object({ at: z.date().default(AT) })) })
+    await db.write(({ jobs }) => jobs.add({}, { id: 'j' }))
+    expect(JSON.parse((await store.dump('jobs/'))['jobs/j']!)).toEqual({
+      due: expect.any(String),
+      data: { at: AT.toISOString() },
+      dates: [['at']],
+    })
+  })
+
+  it('is read from `dated` in an older job, also after it is retried', async () => {
+    const store = new SharedStore()
+    const db = store.open({ jobs: queue(z.object({ at: z.date().default(() => new Date(0)) })) })
+    const job = { data: {}, dated: { at: AT }, dates: [['at']], attempts: 1, error: 'failed' }
+    await store.set('jobs~dead/j', JSON.stringify(job))
+    expect(await db.read(({ jobs }) => jobs.dead())).toMatchObject([{ data: { at: AT } }])
+    await db.write(({ jobs }) => jobs.retry('j'))
+    const retried = await db.read(({ jobs }) => jobs.list({ state: 'waiting' }))
+    expect(retried).toMatchObject([{ data: { at: AT } }])
+  })
+
   it('comes back wherever it was, and a text stays a text', async () => {
     const db = testTables({ rows: table() })
     const { value } = fc.letrec((tie) => ({
@@ -142,7 +164,7 @@ describe('a Date', () => {
     expect((await db.read((view) => view.rows.list())).map(([, row]) => row)).toEqual(rows)
   })
 
-  it('is stored as a text that an earlier release can read', async () => {
+  it('is stored as its ISO string, with its path', async () => {
     const store = new SharedStore()
     const db = store.open({ users: table(z.object({ at: z.date() })) })
     await db.write(({ users }) => users.set('u', { at: AT }))
