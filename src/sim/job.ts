@@ -7,7 +7,7 @@ import type { BehaviourName } from '../consensus/fault-injection/byzantine/index
 import type { NodeId } from '../consensus/ids.js'
 import type { Application } from './application.js'
 import { etcdApplication } from './etcd/load.js'
-import { behaviourOf, FAULT_KINDS, WRONG_TIME } from './faults.js'
+import { behaviourOf, FAULT_KINDS } from './faults.js'
 import { withSmallLimits } from './limits.js'
 import type { SimProtocolName } from './protocols.js'
 import type { RunOptions } from './run/options.js'
@@ -73,7 +73,8 @@ function adjusted(whole: SwarmOptions, job: Job): SwarmOptions {
   // If wrong times are the only Byzantine fault, let odd seeds draw Byzantine replicas, even with
   // etcd's store: they still execute correctly. Even seeds keep their f faults for wrong clocks.
   const lies = [...kinds].filter((kind) => behaviourOf(kind) !== null)
-  if (job.liars === null && lies.join() === WRONG_TIME && job.seed % 2 === 1) drawn.liars = null
+  if (job.liars === null && lies.join() === 'byzantine-wrong-time' && job.seed % 2 === 1)
+    drawn.liars = null
   return { ...drawn, nodes, kinds, faultFree: kinds.size === 0, memberChanges: false, rotsAtEnd }
 }
 

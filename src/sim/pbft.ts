@@ -24,7 +24,7 @@ import { cachingDecoder } from './decoded.js'
 import { FakeHasher } from './disk/fake-hasher.js'
 import { EpochKeys, keyName } from './epoch-keys.js'
 import { fakeKeys, fakeVerify } from './fake-suite.js'
-import { BYZANTINE_KINDS, type FaultKind, WALL_CLOCK_KINDS, WRONG_TIME } from './faults.js'
+import { BYZANTINE_KINDS, type FaultKind, WALL_CLOCK_KINDS } from './faults.js'
 import { PBFT_MARKS } from './marks/pbft-table.js'
 import { pbftByzantine } from './pbft-byzantine.js'
 import type { SimProtocol } from './protocol.js'
@@ -59,7 +59,7 @@ const APART: readonly FaultKind[] = [
   'byzantine-hollow-commits',
   'byzantine-twins',
   'byzantine-off-by-one',
-  WRONG_TIME,
+  'byzantine-wrong-time',
 ]
 const APART_SHARE = 0.15
 const DRAWN_KINDS = BYZANTINE_KINDS.filter((kind) => !APART.includes(kind))

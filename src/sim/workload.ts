@@ -249,7 +249,7 @@ export class Workload {
             key: 1 + Math.floor(this.#clients.length / this.#clientsPerKey),
             replicas: nodes,
             primaryMs: attemptTimeoutMs,
-            // Every second client orders all of its reads, like a client of an earlier release.
+            // Every second client orders all of its reads, so that both paths are checked.
             ...(this.#clients.length % 2 === 0 ? { unorderedMs: attemptTimeoutMs / 2 } : {}),
             againMsMin: 100,
             againMsMax: 1_000,

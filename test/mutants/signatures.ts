@@ -18,11 +18,14 @@ export const BUGS: Bugs = {
   },
   'epochs-unsigned-key-learned': {
     file: 'consensus/authentication/replica-keys.ts',
-    find: 'if (!this.#isNext(change)) return',
-    replace: 'if (change.epoch !== this.epoch + 1) return',
+    find: '!this.#isNext(proof.change)',
+    replace: 'proof.change.epoch !== this.epoch + 1',
     why: 'A client takes a new key of a replica from any replica, without the signatures of Q others.',
     caughtBy: {
-      test: { file: 'authentication/key-change.test.ts', title: 'is learned from anybody' },
+      test: {
+        file: 'authentication/replica-changes.test.ts',
+        title: 'a change that too few have signed',
+      },
     },
   },
   'member-proof-without-nonces': {

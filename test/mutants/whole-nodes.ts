@@ -224,7 +224,7 @@ export const BUGS: Bugs = {
   },
   'node-starts-without-its-log-end': {
     file: 'replica/recovery.ts',
-    find: 'consensus.protocol.hasLostEnd?.(records, committed) === true',
+    find: 'consensus.protocol.hasLostEnd(records, committed)',
     replace: 'false',
     why: 'A node starts and votes although its log ends before the entry in its commit mark.',
     caughtBy: {

@@ -308,7 +308,7 @@ export class Calls {
     })
   }
 
-  /** Marks an endpoint as slow after a timeout. The name stays because released types expose it. */
+  /** Marks an endpoint as slow after a timeout. */
   readonly wasSilent = (endpoint: string): void => {
     if (this.closed) return
     this.#channels.liveness.wasSlow(this.#channels.to(endpoint))

@@ -85,8 +85,7 @@ export class Raft implements Core<Message, WalRecord> {
     }
   }
 
-  /** Optional, so that an application's mock of this class still compiles. */
-  successors?(): readonly NodeId[] {
+  successors(): readonly NodeId[] {
     return successors(this.state)
   }
 

@@ -34,8 +34,7 @@ export interface Log {
   /**
    * The newest configuration in the log's metadata (shape.ts), used if its own entry is corrupted.
    * If a leader truncates that entry, an earlier configuration may be corrupted too. The node then
-   * knows which peers to ask, but not for certain who votes, and takes no part in decisions. (The
-   * field's name is part of the simulator's public types.)
+   * knows which peers to ask, but not for certain who votes, and takes no part in decisions.
    */
   told: ConfigurationAt | null
 }

@@ -20,22 +20,19 @@ export interface KvLimits {
   readonly slabValuesMax: number
   /** A value longer than this is copied into its own buffer instead of a shared slab. */
   readonly sharedValueBytesMax: number
-  /** Size of a page, from 256 bytes to 128 KiB. Optional, for backward compatibility. */
-  readonly pageBytes?: number
-  /** Checkpoints merge page files below this size. Optional, for backward compatibility. */
-  readonly pageFileBytes?: number
+  /** Size of a page, from 256 bytes to 128 KiB. */
+  readonly pageBytes: number
+  /** Checkpoints merge page files below this size. */
+  readonly pageFileBytes: number
   /**
    * Maximum number of keys scanned to find the next change in a watched range. For a larger range,
    * it is faster to read the events.
    */
   readonly quietKeysMax: number
-  /**
-   * Number of keys that a read visits, or a command deletes, before other work gets its turn.
-   * Optional, because applications written for 0.2.0 pass limits without it.
-   */
-  readonly stepKeys?: number
-  /** The bytes of results that a query may gather without reserving memory. Optional. */
-  readonly collectedBytesMax?: number
+  /** Number of keys that a read visits, or a command deletes, before other work gets its turn. */
+  readonly stepKeys: number
+  /** The bytes of results that a query may gather without reserving memory. */
+  readonly collectedBytesMax: number
   /** The maximum bytes and keys per step of a snapshot (chunk-writer.ts). */
   readonly snapshotChunkBytes: number
   readonly snapshotChunkKeys: number
@@ -45,7 +42,7 @@ export interface KvLimits {
 
 const KIB = 1024
 
-export const KV_LIMITS: Required<KvLimits> = {
+export const KV_LIMITS: KvLimits = {
   expiredPerEntryMax: 1_000,
   leasesMax: 1_000_000,
   collectPerCommand: 64,

@@ -54,7 +54,7 @@ const REVISIONS = ['compactRevision', 'released', 'nextMod', 'nextSub'] as const
 
 export class PagedVersions implements Versions {
   readonly pages: Pages
-  readonly #limits: Required<KvLimits>
+  readonly #limits: KvLimits
   readonly #head: Head = {
     ...{ addedA: 0, addedB: 0, garbageA: 0, garbageB: 0, givenUpA: 0, givenUpB: 0 },
     ...{ compactRevision: -1, released: -1, nextMod: 0, nextSub: 0 },
@@ -72,7 +72,7 @@ export class PagedVersions implements Versions {
   #shrinks = 0
 
   /** With `from`, restores a checkpoint from its header. The caller then reads the page table. */
-  constructor(limits: Required<KvLimits>, from?: { head: Reader; stored: StoredPages }) {
+  constructor(limits: KvLimits, from?: { head: Reader; stored: StoredPages }) {
     this.#limits = limits
     const pageBytes = from?.head.varint() ?? limits.pageBytes
     const pages = new Pages({ ...limits, pageBytes }, from?.stored)

@@ -42,7 +42,7 @@ export class Store {
   readonly auth = new AuthStore()
   readonly space: StoreSpace = new StoreSpace(this)
   readonly counts: Counts
-  readonly limits: Required<KvLimits>
+  readonly limits: KvLimits
   readonly #hasher = new Hasher()
   /** The number of events in the uncommitted revision. */
   #changes = 0
@@ -52,7 +52,7 @@ export class Store {
 
   constructor(counts: Counts = new Counts(), limits: KvLimits = KV_LIMITS, versions?: Versions) {
     this.counts = counts
-    this.limits = { ...KV_LIMITS, ...limits }
+    this.limits = limits
     this.versions = versions ?? new PagedVersions(this.limits)
   }
 

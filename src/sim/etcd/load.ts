@@ -7,7 +7,7 @@ import { LEASE_GRACE_MS } from '../../consensus/time-bounds.js'
 import type { StateMachine } from '../../machine/state-machine.js'
 import type { Application, Asked, Load, Member } from '../application.js'
 import { check } from '../checkers/violation.js'
-import { type FaultKind, LINKS_SLOW, WALL_CLOCK_KINDS } from '../faults.js'
+import { type FaultKind, WALL_CLOCK_KINDS } from '../faults.js'
 import { PRODUCTION_LIMITS } from '../limits.js'
 import { SLOWNESS } from '../slow-links.js'
 import type { SwarmOptions } from '../swarm.js'
@@ -59,7 +59,7 @@ export function etcdApplication(options: EtcdSimOptions): Application {
         members,
         wallClock: options.wallClock,
         margin: options.wallClock ? pbftMargin(swarm) : raftMargin(swarm),
-        ttlMax: (kinds.has(LINKS_SLOW) ? SLOWNESS : 1) * TTL_S_MAX,
+        ttlMax: (kinds.has('links-slow') ? SLOWNESS : 1) * TTL_S_MAX,
       })
       truth.onExpired = (id) => load.expired(id)
       return load

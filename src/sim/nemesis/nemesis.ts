@@ -6,7 +6,7 @@ import { nextInt, pick, type RandomState } from '../../base/random.js'
 import type { Core } from '../../consensus/contract.js'
 import type { NodeId } from '../../consensus/ids.js'
 import type { Cluster } from '../cluster.js'
-import { type FaultCounts, LINKS_SLOW } from '../faults.js'
+import type { FaultCounts } from '../faults.js'
 import { PRODUCTION_LIMITS } from '../limits.js'
 import { NO_LINK_FAULTS } from '../network/network.js'
 import { STREAM, streamOf } from '../streams.js'
@@ -57,7 +57,7 @@ export class Nemesis<M extends { readonly type: string }, R, O, C extends Core<M
       faulty: cluster.faulty.ids,
     })
     network.slowMs = swarm.slowLinkMs ?? 0
-    if (network.slowMs > 0) counts.add(LINKS_SLOW)
+    if (network.slowMs > 0) counts.add('links-slow')
     const { preparesAlone } = swarm.limits ?? PRODUCTION_LIMITS
     const kinds = preparesAlone ? [PREPARED_BY_ONE] : FAULT_GENERATORS
     this.#kinds = kinds.filter(({ kind }) => swarm.kinds.has(kind))

@@ -1,6 +1,6 @@
 /** Wall clocks that are wrong for a while. A replica with such a clock counts among the f of PBFT. */
 import { nextInt, pick, type RandomState } from '../../base/random.js'
-import { type FaultKind, WALL_CLOCK } from '../faults.js'
+import type { FaultKind } from '../faults.js'
 import type { FaultGenerator } from './strike.js'
 
 const OFF_MS = [2_000, 10_000, 3_600_000] as const
@@ -8,9 +8,9 @@ const OFF_MS = [2_000, 10_000, 3_600_000] as const
 const WRONG_MS_MAX = 10_000
 
 export const WALL_CLOCK_FAULTS: readonly FaultGenerator[] = [
-  wrong(WALL_CLOCK.behind, (r) => ({ offMs: -nextInt(r, 1, pick(r, OFF_MS)), stands: false })),
-  wrong(WALL_CLOCK.ahead, (r) => ({ offMs: nextInt(r, 1, pick(r, OFF_MS)), stands: false })),
-  wrong(WALL_CLOCK.stopped, () => ({ offMs: 0, stands: true })),
+  wrong('wall-clock-behind', (r) => ({ offMs: -nextInt(r, 1, pick(r, OFF_MS)), stands: false })),
+  wrong('wall-clock-ahead', (r) => ({ offMs: nextInt(r, 1, pick(r, OFF_MS)), stands: false })),
+  wrong('wall-clock-stopped', () => ({ offMs: 0, stands: true })),
 ]
 
 /** Creates a wall clock fault. The clock jumps when the fault begins, and again when it ends. */

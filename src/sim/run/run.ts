@@ -11,7 +11,7 @@ import type { Core } from '../../consensus/contract.js'
 import type { NodeId } from '../../consensus/ids.js'
 import { check, Violation } from '../checkers/violation.js'
 import { Cluster } from '../cluster.js'
-import { behaviourOf, FaultCounts, LINKS_SLOW } from '../faults.js'
+import { behaviourOf, FaultCounts } from '../faults.js'
 import { KeyOperator } from '../key-operator.js'
 import { ledgerApplication } from '../ledger-load.js'
 import { CHECKPOINT_MARKS } from '../marks/raft-table.js'
@@ -115,7 +115,7 @@ export class Run<M extends { readonly type: string }, R, O, C extends Core<M, R>
     const swarm = drawSwarm(options.seed)
     const drawn = options.sim.fitted?.(swarm, options.seed) ?? swarm
     const wanted = withOnlyEnabledFaults(options.adjust?.(drawn) ?? drawn)
-    const isSlow = options.sim.wallClock && wanted.kinds.has(LINKS_SLOW)
+    const isSlow = options.sim.wallClock && wanted.kinds.has('links-slow')
     this.#swarm = isSlow ? withSlowLinks(wanted, options.seed) : wanted
     this.#healMs = (isSlow ? SLOWNESS : 1) * (options.healMs ?? HEAL_MS)
     this.#world = new World(

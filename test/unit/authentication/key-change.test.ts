@@ -113,47 +113,6 @@ describe('a key change', () => {
     )
   })
 
-  it('is learned from anybody if Q replicas of the epoch before have signed it', () => {
-    const second = { epoch: 2, replica: 'n3', formerKey: signerOf(3).publicKey }
-    const next = (
-      by: Of['by'] = [
-        ['n1', 1],
-        ['n2', NEW],
-        ['n4', 4],
-      ],
-    ) => change({ ...second, publicKey: signerOf(NEW + 1).publicKey, ...(by && { by }) })
-    const learned = (...changes: readonly KeyChange[]) => {
-      const { keys } = ringOf()
-      keys.learn(changes)
-      return keys.changes.map(({ epoch }) => epoch)
-    }
-    expect(learned(change(), next())).toEqual([1, 2])
-    expect(learned(change({ by: THREE.slice(1) }), next())).toEqual([])
-    expect(learned(next())).toEqual([])
-    // The former key of n2 counts no longer.
-    expect(
-      learned(
-        change(),
-        next([
-          ['n1', 1],
-          ['n2', 2],
-          ['n4', 4],
-        ]),
-      ),
-    ).toEqual([1])
-  })
-
-  it('is learned out of order only by the replica whose key it replaces', () => {
-    const heard = (name: string, ...changes: readonly KeyChange[]) => {
-      const { keys } = ringOf()
-      keys.learnEnd(name, changes)
-      return keys.changes.length
-    }
-    expect(heard('n2', change())).toBe(1)
-    expect(heard('n2', change({ by: THREE.slice(1) }))).toBe(0)
-    expect(heard('n3', change())).toBe(0)
-  })
-
   it('never gives a replica a key that one had before', () => {
     const back = { epoch: 2, formerKey: signerOf(NEW).publicKey, publicKey: signerOf(2).publicKey }
     const problem = ringOf([change()]).keys.problem(request(change(back)))

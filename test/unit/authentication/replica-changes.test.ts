@@ -104,14 +104,6 @@ describe('a command that adds or removes a replica', () => {
     expect(replicaKeys.contentProblem(adding(17, 1, []))).toContain('at most 16 replicas')
   })
 
-  it('does not end the removed replica by its signatures alone', () => {
-    const keys = keysAfter(ADD)
-    keys.learnEnd('n1', [ADD, REMOVE])
-    expect(keys.epoch).toBe(1)
-    keys.learnEnd('n1', [ADD, REMOVE, adding(1, 3, [2, 3, 4], 9)])
-    expect(keys.epoch).toBe(3)
-  })
-
   it('lets clients of each epoch send their MACs', () => {
     const realm = { suite: nodeSuite, clusterId, epoch: 0 }
     const replicaKeys = new ReplicaKeys(realm)
@@ -130,26 +122,21 @@ describe('a command that adds or removes a replica', () => {
 })
 
 describe('a client', () => {
-  const known = (changes: readonly KeyChange[], proofs: readonly EpochProof[]) => {
-    const keyring = replyKeyring(FIRST)
-    keyring.learn(changes, proofs)
-    return keyring.replicaKeys.newest.map(({ name }) => name).join(' ')
+  const known = (proofs: readonly EpochProof[]) => {
+    const { replicaKeys } = replyKeyring(FIRST)
+    replicaKeys.learnEpochs(proofs)
+    return replicaKeys.newest.map(({ name }) => name).join(' ')
   }
   const proof = proofOf(ADD, [2, 3, 4])
   const [first, ...others] = proof.checkpoints
 
   it('follows one epoch after the other by Q checkpoints of each', () => {
-    expect(known([], [proof, proofOf(REMOVE, [1, 2, 3, 5])])).toBe('n2 n3 n4 n5')
-    expect(known([], [proof, proofOf(REMOVE, [1, 2, 3])])).toBe('n1 n2 n3 n4 n5')
+    expect(known([proof, proofOf(REMOVE, [1, 2, 3, 5])])).toBe('n2 n3 n4 n5')
+    expect(known([proof, proofOf(REMOVE, [1, 2, 3])])).toBe('n1 n2 n3 n4 n5')
   })
 
   it('does not follow a change that is only signed', () => {
-    expect(known([ADD], [])).toBe('n1 n2 n3 n4')
-    const keyring = replyKeyring(FIRST)
-    keyring.learn([NEW_KEY])
-    expect(keyring.replicaKeys.changes).toEqual([])
-    keyring.learn([NEW_KEY], [proof])
-    expect(keyring.replicaKeys.changes).toEqual([ADD])
+    expect(known([{ ...proof, checkpoints: [] }])).toBe('n1 n2 n3 n4')
   })
 
   it('keeps the changes of its cluster file, whatever former keys prove', () => {
@@ -163,9 +150,11 @@ describe('a client', () => {
     ['one checkpoint twice', proofOf(ADD, [2, 3, 3])],
     ['a checkpoint of the new replica', proofOf(ADD, [2, 3, 5])],
     ['a false signature', { ...proof, checkpoints: [{ ...first!, sender: 'n1' }, ...others] }],
+    ['a change that too few have signed', proofOf(adding(5, 1, [1, 2]), [2, 3, 4])],
+    ['a change that skips an epoch', proofOf(adding(5, 2, [1, 2, 3]), [2, 3, 4])],
     ['the checkpoints of another change', { ...proof, change: adding(6, 1, [1, 2, 3]) }],
   ])('does not follow %s', (_, wrong) => {
-    expect(known([], [wrong])).toBe('n1 n2 n3 n4')
+    expect(known([wrong])).toBe('n1 n2 n3 n4')
   })
 })
 

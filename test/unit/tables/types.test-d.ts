@@ -28,6 +28,7 @@ import {
   type Table,
   type TableName,
   type Tables,
+  TablesError,
   type TestTables,
   type Tx,
   table,
@@ -239,6 +240,12 @@ test('a read and a live query cannot change anything', async () => {
 test('an error is narrowed by its class or by isQuorateError', () => {
   if (isQuorateError(error)) expectTypeOf(error.kind).toEqualTypeOf<ErrorKind>()
   if (error instanceof DuplicateError) expectTypeOf(error.otherKey).toEqualTypeOf<Key>()
+})
+
+test('the kinds of a TablesError include Duplicate', () => {
+  if (error instanceof TablesError) expectTypeOf(error.kind === 'Duplicate').toBeBoolean()
+  expectTypeOf<DuplicateError>().toExtend<TablesError>()
+  expectTypeOf<DuplicateError['kind']>().toEqualTypeOf<'Duplicate'>()
 })
 
 test('a simulation passes on the service, the outside and both layouts', async () => {
