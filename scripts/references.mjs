@@ -22,7 +22,7 @@ async function cachedApiPages() {
   const cached = JSON.parse(read(CACHE))
   if (cached?.hash === hash) return cached.pages
   const { apiPages } = await import('./reference/api.mjs')
-  const pages = apiPages(declarations)
+  const pages = apiPages()
   writeFileSync(join(root, CACHE), JSON.stringify({ hash, pages }))
   return pages
 }

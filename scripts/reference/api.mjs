@@ -3,9 +3,6 @@ import { INNER_TYPES, PAGES } from './audience.mjs'
 import { code, fenced, oneLine, page, paragraph, table } from './markdown.mjs'
 import { readEntryPoints, writtenComment } from './model.mjs'
 
-/** API Extractor does not read comments in a list of exports. */
-const DEPRECATED_EXPORT = /\/\*\* @deprecated (.*?) \*\/\s*(?:type |\w+ as )?(\w+)/g
-
 const isType = ({ kind }) => kind === 'Interface' || kind === 'TypeAlias'
 const isUsable = (item) => !item.excerptTokens.some(({ text }) => INNER_TYPES.includes(text))
 /** API Extractor numbers the types of one name. */
@@ -15,29 +12,24 @@ const isMessage = (item) => item.fileUrlPath.includes('/gen/')
 const namesOf = (items) => [...new Set(items.map(nameOf))]
 
 /** Returns pairs of a path and a text. Throws if anything that a page describes has no description. */
-export function apiPages(declarations) {
+export function apiPages() {
   const entries = readEntryPoints()
-  const described = entries.flatMap(({ name, items }) =>
-    items.filter((item) => item.isExported && !PAGES[name].isForTools(item)).map(placeOf),
+  const described = entries.flatMap(({ items }) =>
+    items.filter((item) => item.isExported).map(placeOf),
   )
-  return entries.map(({ name, specifier, module, items }) => {
-    const { file, about, first, isForTools } = PAGES[name]
-    const marked = declarations.get(`${module}.d.ts`).matchAll(DEPRECATED_EXPORT)
-    const deprecated = new Map(Array.from(marked, ([, advice, old]) => [old, advice]))
-    const current = items.filter(
-      (item) => item.isExported && isUsable(item) && !deprecated.has(item.name),
-    )
+  return entries.map(({ name, specifier, items }) => {
+    const { file, about, first } = PAGES[name]
     const place = (item) => [...first, item.name].indexOf(item.name)
-    const forPrograms = current
-      .filter((item) => !isForTools(item))
+    const exported = items
+      .filter((item) => item.isExported && isUsable(item))
       .sort((a, b) => place(a) - place(b))
     const others = items.filter((item) => !described.includes(placeOf(item)))
-    const named = referredTo(forPrograms, others)
+    const named = referredTo(exported, others)
     // An enum is a constant, and a type of the same name.
     const messages = named.filter((item) => isMessage(item) && item.kind !== 'TypeAlias')
     const sections = Object.entries({
-      'Functions, classes and constants': forPrograms.filter((item) => !isType(item)),
-      Types: forPrograms.filter(isType),
+      'Functions, classes and constants': exported.filter((item) => !isType(item)),
+      Types: exported.filter(isType),
       'Types that these name': named.filter((item) => !isMessage(item)),
     })
     requireComments(sections.flatMap(([, some]) => some))
@@ -53,14 +45,6 @@ export function apiPages(declarations) {
         ),
       ),
       section('Messages', table(['message', 'fields'], messages.map(messageRow))),
-      section('For tools', paragraph(namesOf(current.filter(isForTools)).map(code).join(', '))),
-      section(
-        'Deprecated',
-        table(
-          ['export', 'advice'],
-          Array.from(deprecated, ([old, advice]) => [code(old), advice]),
-        ),
-      ),
     )
     return [`docs/reference/api/${file}`, text]
   })
@@ -79,7 +63,7 @@ function contentsOf(sections) {
       .join(', '),
   ])
   return table(
-    ['for programs', 'names'],
+    ['kind', 'names'],
     rows.filter(([, links]) => links !== ''),
   )
 }
@@ -164,7 +148,6 @@ function commentOf(item) {
   const text = writtenComment(item)
     .replace(/^\/\*\*|\s*\*\/\s*$/g, '')
     .replace(/^ *\* ?/gm, '')
-    .replace('@deprecated', '**Deprecated.**')
   const [summary, ...tagged] = text.split('@example')
   const blocks = summary.split(/\n\n+|\n(?=\d\. )/)
   const isCode = (block) => block.startsWith('    ')

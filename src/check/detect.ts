@@ -6,8 +6,6 @@ import { isList } from './value.js'
 
 export type ModelName = 'register' | 'cas-register' | 'kv' | 'mvcc' | 'lock'
 
-export const MODEL_NAMES: readonly ModelName[] = ['register', 'cas-register', 'kv', 'mvcc', 'lock']
-
 /** Returns null if no model fits. */
 export function detectModel(events: readonly HistoryEvent[]): ModelName | null {
   const asked = new Set(events.map((event) => event.f))

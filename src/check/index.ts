@@ -4,21 +4,7 @@
  */
 export { type CheckOptions, type CheckResult, checkLinearizable } from './check.js'
 export type { Counterexample } from './counterexample.js'
-export {
-  type AnyModelName,
-  detectAnyModel,
-  detectModel,
-  MODEL_NAMES,
-  MODEL_OPERATIONS,
-  type ModelName,
-} from './detect.js'
-export {
-  FORMATS,
-  type Format,
-  formatOf,
-  type ReadOptions,
-  readHistory,
-} from './formats/history-text.js'
+export { type Format, formatOf, type ReadOptions, readHistory } from './formats/history-text.js'
 export {
   type EventType,
   HistoryError,
@@ -42,9 +28,7 @@ export { type MvccOptions, multiVersion } from './models/mvcc.js'
 export { fifoQueue, queue } from './models/queues.js'
 export { growingSet } from './models/sets.js'
 export { type Step, type StepModelOptions, stepModel } from './models/steps.js'
-export { hasOnlyTransactions } from './models/transactions.js'
 export { type PictureOptions, pictureOf } from './picture.js'
-export { counterexampleRows, counterexampleWords, wordsOf } from './report.js'
 export type { Value } from './value.js'
 export {
   checkWatches,

@@ -5,16 +5,13 @@
 import { readFile, writeFile } from 'node:fs/promises'
 import { buffer } from 'node:stream/consumers'
 import { messageOf } from '../../base/error-code.js'
+import { type AnyModelName, detectAnyModel, MODEL_OPERATIONS } from '../../check/detect.js'
+import { FORMATS } from '../../check/formats/history-text.js'
 import {
-  type AnyModelName,
   type CheckResult,
   casRegister,
   checkLinearizable,
   checkWatches,
-  counterexampleRows,
-  counterexampleWords,
-  detectAnyModel,
-  FORMATS,
   fifoQueue,
   formatOf,
   growingSet,
@@ -23,7 +20,6 @@ import {
   keyValue,
   listAppend,
   lock,
-  MODEL_OPERATIONS,
   type Model,
   multiRegister,
   multiVersion,
@@ -34,6 +30,7 @@ import {
   register,
   type Value,
 } from '../../check/index.js'
+import { counterexampleRows, counterexampleWords } from '../../check/report.js'
 import { decodeText } from '../../crypto/text-file.js'
 import { EXIT, usageError } from '../errors.js'
 import { printTable } from '../format/table.js'

@@ -43,9 +43,11 @@ import {
   SHARED_WATCHES,
   STARVATION,
 } from '../../node-sim/plan.js'
-import type { Recorded, SeedReport, SimProtocolName } from '../../sim/index.js'
+import type { Recorded } from '../../sim/checkers/history.js'
+import type { SeedReport } from '../../sim/index.js'
 import type { Job, SimMachineName } from '../../sim/job.js'
 import { CHECKPOINT_MARKS } from '../../sim/marks/raft-table.js'
+import type { SimProtocolName } from '../../sim/protocols.js'
 import { simProtocols } from '../../sim/protocols.js'
 import { EXIT, usageError } from '../errors.js'
 import { print, printJson } from '../output.js'

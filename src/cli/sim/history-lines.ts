@@ -4,7 +4,7 @@
  * process. A process whose operation got no response is not reused. Registers start as `null`, and
  * a list is written as its items.
  */
-import type { Recorded } from '../../sim/index.js'
+import type { Recorded } from '../../sim/checkers/history.js'
 
 interface Line {
   readonly at: number

@@ -6,19 +6,11 @@ import {
   isBehaviourName,
 } from '../../consensus/fault-injection/byzantine/index.js'
 import type { NodeId } from '../../consensus/ids.js'
-import { TIME_KINDS } from '../../sim/faults.js'
-import {
-  behaviourOf,
-  FAULT_GROUPS,
-  FAULT_KINDS,
-  type FaultKind,
-  isSimProtocol,
-  type Recorded,
-  type SeedReport,
-  type SimProtocolName,
-  simProtocols,
-} from '../../sim/index.js'
+import type { Recorded } from '../../sim/checkers/history.js'
+import { behaviourOf, FAULT_GROUPS, FAULT_KINDS, TIME_KINDS } from '../../sim/faults.js'
+import { type FaultKind, type SeedReport, simProtocols } from '../../sim/index.js'
 import { type Job, runOptionsOf, type SimMachineName } from '../../sim/job.js'
+import { isSimProtocol, type SimProtocolName } from '../../sim/protocols.js'
 import { usageError } from '../errors.js'
 import { parseDuration } from '../parse/duration.js'
 import { suggest } from '../parse/suggest.js'

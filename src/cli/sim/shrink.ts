@@ -3,25 +3,23 @@ import { writeFileSync } from 'node:fs'
 import { extname } from 'node:path'
 import { messageOf } from '../../base/error-code.js'
 import { readTextFile } from '../../crypto/text-file.js'
+import type { Diagram } from '../../sim/diagram/diagram.js'
+import { diagramHtml } from '../../sim/diagram/html.js'
+import { diagramMermaid } from '../../sim/diagram/mermaid.js'
+import { DiagramOfTrace } from '../../sim/diagram/of-trace.js'
+import { diagramText } from '../../sim/diagram/text.js'
+import { simProtocols } from '../../sim/index.js'
+import { isSimProtocol } from '../../sim/protocols.js'
+import { HEAL_MS } from '../../sim/run/options.js'
+import { type Attempt, eventsOf } from '../../sim/shrink/attempt.js'
 import {
-  type Attempt,
-  type Diagram,
-  DiagramOfTrace,
-  diagramHtml,
-  diagramMermaid,
-  diagramText,
-  eventsOf,
-  HEAL_MS,
-  isSimProtocol,
   parseRecipe,
   printRecipe,
   type Recipe,
   RecipeError,
-  type Shrunk,
-  shrink,
-  simProtocols,
   wholeRun,
-} from '../../sim/index.js'
+} from '../../sim/shrink/recipe.js'
+import { type Shrunk, shrink } from '../../sim/shrink/shrink.js'
 import type { SimFlags } from '../commands/sim.js'
 import { EXIT, usageError } from '../errors.js'
 import { note, print } from '../output.js'

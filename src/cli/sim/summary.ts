@@ -1,6 +1,7 @@
 /** Summarizes the results of many seeds. */
 import { present } from '../../base/assert.js'
-import { type SeedReport, type SimProtocolName, simProtocols } from '../../sim/index.js'
+import { type SeedReport, simProtocols } from '../../sim/index.js'
+import type { SimProtocolName } from '../../sim/protocols.js'
 
 /** With at least this many seeds, each enabled kind of fault must have occurred. */
 const KINDS_JUDGED_FROM_SEEDS = 200

@@ -1,10 +1,6 @@
 /** A list-append workload on tables, whose history is checked for strict serializability. */
-import {
-  checkLinearizable,
-  counterexampleWords,
-  type HistoryEvent,
-  listAppend,
-} from '../../check/index.js'
+import { checkLinearizable, type HistoryEvent, listAppend } from '../../check/index.js'
+import { counterexampleWords } from '../../check/report.js'
 import { check } from '../../sim/checkers/violation.js'
 import { hasKind } from '../../tables/api/errors.js'
 import { type Tx, table, type View } from '../../tables/index.js'

@@ -39,7 +39,7 @@ const withStep = (step) => TYPESCRIPT.replace('  console.log', `${step}\n  conso
 /** Uses the other entry points. Each expected error shows that its types were found. */
 const ALL_ENTRY_POINTS = `import { checkLinearizable, register } from 'quorate/check'
 import { defineMachine, stateMap } from 'quorate/machine'
-import { raftSim, runSeed } from 'quorate/sim'
+import { simProtocols, simulate } from 'quorate/sim'
 import { openTables, table } from 'quorate/tables'
 ${withStep(`
   const db = openTables(node, { visits: table<number>() })
@@ -57,9 +57,9 @@ ${withStep(`
   instance.apply(votes.operation('set', 'tea', 2).bytes, { index: 1, time: 0 })
   if (instance.state.counts.get('tea') !== 2) throw new Error('machine')
   if (checkLinearizable([], register()).verdict !== 'ok') throw new Error('check')
-  if (runSeed({ sim: raftSim, seed: 1, forMs: 100 }).failure !== null) throw new Error('sim')`)}
+  if (simProtocols.raft.runSeed({ seed: 1, forMs: 100 }).failure !== null) throw new Error('sim')`)}
 export function wrong(): void {
-${['createNode', 'new EtcdClient', 'openTables', 'defineMachine', 'checkLinearizable', 'runSeed'].map((name) => `  // @ts-expect-error\n  ${name}(1)`).join('\n')}
+${['createNode', 'new EtcdClient', 'openTables', 'defineMachine', 'checkLinearizable', 'simulate'].map((name) => `  // @ts-expect-error\n  ${name}(1)`).join('\n')}
 }
 `
 const USING = `

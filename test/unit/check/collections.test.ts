@@ -1,9 +1,8 @@
 // List-append transactions, sets and queues, whose checks need no search. The search decides random small histories too.
 import { describe, expect, it } from 'vitest'
+import { detectAnyModel } from '../../../src/check/detect.js'
 import {
   checkLinearizable,
-  counterexampleWords,
-  detectAnyModel,
   fifoQueue,
   growingSet,
   type HistoryEvent,
@@ -15,6 +14,7 @@ import {
   stepModel,
   type Value,
 } from '../../../src/check/index.js'
+import { counterexampleWords } from '../../../src/check/report.js'
 import { randomFrom } from '../../support/histories.mjs'
 
 /** One after the other, without an overlap. */

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest'
+import { detectModel } from '../../../src/check/detect.js'
 import {
   casRegister,
   checkLinearizable,
-  detectModel,
   type HistoryEvent,
   multiRegister,
   pairEvents,

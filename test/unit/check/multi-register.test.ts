@@ -1,11 +1,7 @@
 import { expect, it } from 'vitest'
-import {
-  checkLinearizable,
-  counterexampleRows,
-  hasOnlyTransactions,
-  multiRegister,
-  readHistory,
-} from '../../../src/check/index.js'
+import { checkLinearizable, multiRegister, readHistory } from '../../../src/check/index.js'
+import { hasOnlyTransactions } from '../../../src/check/models/transactions.js'
+import { counterexampleRows } from '../../../src/check/report.js'
 
 const history = (...transactions: [asked: string, answered: string][]) =>
   readHistory(

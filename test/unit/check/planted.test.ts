@@ -2,13 +2,13 @@ import { describe, expect, it } from 'vitest'
 import {
   casRegister,
   checkLinearizable,
-  counterexampleRows,
   keyValue,
   lock,
   multiVersion,
   pictureOf,
   register,
 } from '../../../src/check/index.js'
+import { counterexampleRows } from '../../../src/check/report.js'
 import { ANOMALIES, type AnomalyKind, plant } from '../../support/anomalies.mjs'
 import { generate, randomFrom } from '../../support/histories.mjs'
 

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, describe, expect, it } from 'vitest'
-import { printRecipe, wholeRun } from '../../../src/sim/index.js'
+import { printRecipe, wholeRun } from '../../../src/sim/shrink/recipe.js'
 import { run } from './run.js'
 
 const dir = mkdtempSync(join(tmpdir(), 'quorate-small-'))

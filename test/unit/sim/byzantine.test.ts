@@ -3,7 +3,7 @@ import {
   BEHAVIOURS,
   type BehaviourName,
 } from '../../../src/consensus/fault-injection/byzantine/index.js'
-import type { SwarmOptions } from '../../../src/sim/index.js'
+import type { SwarmOptions } from '../../../src/sim/swarm.js'
 import { type Changes, runMode, runUntilSeen, searchSeeds } from '../../support/seeds.js'
 import { run } from '../cli/run.js'
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { decodeKeyChange } from '../../../src/consensus/key-change.js'
 import { EpochKeys, keyChangeRequest } from '../../../src/sim/epoch-keys.js'
-import { drawSwarm } from '../../../src/sim/index.js'
+import { drawSwarm } from '../../../src/sim/swarm.js'
 import { runUntilSeen } from '../../support/seeds.js'
 
 describe.each(['memberChanges', 'losesLogEnds'] as const)('%s is drawn', (option) => {

@@ -1,8 +1,10 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { StateMachine } from '../../../src/machine/state-machine.js'
 import { WatchHub } from '../../../src/machine/watch/hub.js'
-import { raftSim, runSeed, simulate } from '../../../src/sim/index.js'
+import { simulate } from '../../../src/sim/index.js'
 import { ledgerApplication } from '../../../src/sim/ledger-load.js'
+import { raftSim } from '../../../src/sim/raft.js'
+import { runSeed } from '../../../src/sim/run/run.js'
 import { runMode, runUntil } from '../../support/seeds.js'
 
 class Switch implements StateMachine {

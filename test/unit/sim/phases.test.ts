@@ -1,6 +1,9 @@
 import { describe, expect, it } from 'vitest'
-import { pbftSim, raftSim, runSeed, type SwarmOptions } from '../../../src/sim/index.js'
+import { pbftSim } from '../../../src/sim/pbft.js'
+import { raftSim } from '../../../src/sim/raft.js'
 import { NO_DEMANDS } from '../../../src/sim/run/options.js'
+import { runSeed } from '../../../src/sim/run/run.js'
+import type { SwarmOptions } from '../../../src/sim/swarm.js'
 import { runMode, runUntil, seedsUntil } from '../../support/seeds.js'
 
 const kinds = new Set(['process-killed', 'message-lost', 'partition-isolate'] as const)

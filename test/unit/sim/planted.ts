@@ -3,7 +3,8 @@ import type { Core, Effect, Input } from '../../../src/consensus/contract.js'
 import type { Message, Options, Raft } from '../../../src/consensus/raft/index.js'
 import type { WalRecord } from '../../../src/consensus/raft/records.js'
 import type { State } from '../../../src/consensus/raft/state.js'
-import { raftSim, type SimProtocol } from '../../../src/sim/index.js'
+import type { SimProtocol } from '../../../src/sim/protocol.js'
+import { raftSim } from '../../../src/sim/raft.js'
 
 type RaftSim = SimProtocol<Message, WalRecord, Options, Raft>
 type Step = (input: Input<Message>) => Effect<Message, WalRecord>[]

@@ -1,8 +1,9 @@
 import { expect, it } from 'vitest'
 import { addReport, newSummary, rareChecks, summaryLines } from '../../../src/cli/sim/summary.js'
-import { raftSim, runSeed, type SwarmOptions } from '../../../src/sim/index.js'
+import { raftSim } from '../../../src/sim/raft.js'
 import { NO_DEMANDS } from '../../../src/sim/run/options.js'
-import { Run } from '../../../src/sim/run/run.js'
+import { Run, runSeed } from '../../../src/sim/run/run.js'
+import type { SwarmOptions } from '../../../src/sim/swarm.js'
 import { seedsUntil } from '../../support/seeds.js'
 
 function* runs(changed: Partial<SwarmOptions>) {

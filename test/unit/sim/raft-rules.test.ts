@@ -10,7 +10,7 @@ import {
 import type { Leader, State } from '../../../src/consensus/raft/state.js'
 import { RejectionChecker } from '../../../src/sim/checkers/refusals.js'
 import { checkStickiness } from '../../../src/sim/checkers/stickiness.js'
-import { raftSim } from '../../../src/sim/index.js'
+import { raftSim } from '../../../src/sim/raft.js'
 
 /** One of three nodes that was just elected, and its state before. */
 function elected(): {

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest'
-import { TIME_KINDS } from '../../../src/sim/faults.js'
-import { FAULT_KINDS, raftSim, runSeed } from '../../../src/sim/index.js'
+import { FAULT_KINDS, TIME_KINDS } from '../../../src/sim/faults.js'
+import { raftSim } from '../../../src/sim/raft.js'
+import { runSeed } from '../../../src/sim/run/run.js'
 import { runUntil, searchSeeds, seedsUntil } from '../../support/seeds.js'
 import {
   appliesTwice,

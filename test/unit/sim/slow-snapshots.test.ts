@@ -1,6 +1,8 @@
 import { expect, it } from 'vitest'
-import { raftSim, runSeed, type SwarmOptions } from '../../../src/sim/index.js'
 import { PRODUCTION_LIMITS } from '../../../src/sim/limits.js'
+import { raftSim } from '../../../src/sim/raft.js'
+import { runSeed } from '../../../src/sim/run/run.js'
+import type { SwarmOptions } from '../../../src/sim/swarm.js'
 import { seedsUntil } from '../../support/seeds.js'
 
 /** Clients that write without a pause, and snapshots that take longer than the log has space for. */

@@ -1,13 +1,11 @@
 import { describe, expect, it } from 'vitest'
-import {
-  attempt,
-  DiagramOfTrace,
-  diagramHtml,
-  diagramMermaid,
-  diagramText,
-  raftSim,
-  wholeRun,
-} from '../../../../src/sim/index.js'
+import { diagramHtml } from '../../../../src/sim/diagram/html.js'
+import { diagramMermaid } from '../../../../src/sim/diagram/mermaid.js'
+import { DiagramOfTrace } from '../../../../src/sim/diagram/of-trace.js'
+import { diagramText } from '../../../../src/sim/diagram/text.js'
+import { raftSim } from '../../../../src/sim/raft.js'
+import { attempt } from '../../../../src/sim/shrink/attempt.js'
+import { wholeRun } from '../../../../src/sim/shrink/recipe.js'
 
 const receive = (from: string, message: object) =>
   `> ${JSON.stringify({ type: 'Receive', from, message })}`

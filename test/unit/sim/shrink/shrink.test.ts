@@ -1,19 +1,18 @@
 import { describe, expect, it } from 'vitest'
 import { Violation } from '../../../../src/sim/checkers/violation.js'
+import { runOptionsOf } from '../../../../src/sim/job.js'
+import { raftSim } from '../../../../src/sim/raft.js'
+import { attempt, eventsOf } from '../../../../src/sim/shrink/attempt.js'
 import {
-  attempt,
-  drawSwarm,
-  eventsOf,
   parseRecipe,
   printRecipe,
   type Recipe,
   RecipeError,
-  raftSim,
-  shrink,
+  swarmOf,
   wholeRun,
-} from '../../../../src/sim/index.js'
-import { runOptionsOf } from '../../../../src/sim/job.js'
-import { swarmOf } from '../../../../src/sim/shrink/recipe.js'
+} from '../../../../src/sim/shrink/recipe.js'
+import { shrink } from '../../../../src/sim/shrink/shrink.js'
+import { drawSwarm } from '../../../../src/sim/swarm.js'
 import { searchSeeds, seedsUntil } from '../../../support/seeds.js'
 
 /**

@@ -6,11 +6,11 @@ import {
   FaultCounts,
   type FaultKind,
 } from '../../../../src/sim/faults.js'
-import { raftSim } from '../../../../src/sim/index.js'
 import { ledgerApplication } from '../../../../src/sim/ledger-load.js'
 import { FAULT_GENERATORS } from '../../../../src/sim/nemesis/kinds.js'
 import { Nemesis } from '../../../../src/sim/nemesis/nemesis.js'
 import type { ClientCut } from '../../../../src/sim/node/client-port.js'
+import { raftSim } from '../../../../src/sim/raft.js'
 import { sessionCodec } from '../../../../src/sim/sessions.js'
 import { drawSwarm, type SwarmOptions, withOnlyEnabledFaults } from '../../../../src/sim/swarm.js'
 import { Workload } from '../../../../src/sim/workload.js'
