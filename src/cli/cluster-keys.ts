@@ -49,15 +49,11 @@ export interface KeyFlag {
 
 export interface SigningFlags {
   readonly signingKey?: string
-  /** The older name of `signingKey`. Together with `cert` it is the TLS key instead. */
-  readonly key?: string
-  readonly cert?: string
 }
 
 /** Returns the signing key's file and the flag that names it, or null if none is given. */
-export function signingKeyOf({ signingKey, key, cert }: SigningFlags): KeyFlag | null {
-  if (signingKey !== undefined) return { flag: '--signing-key', file: signingKey }
-  return key === undefined || cert !== undefined ? null : { flag: '--key', file: key }
+export function signingKeyOf({ signingKey }: SigningFlags): KeyFlag | null {
+  return signingKey === undefined ? null : { flag: '--signing-key', file: signingKey }
 }
 
 /** Loads a private signing key. Throws CliError if the file is unreadable or invalid. */

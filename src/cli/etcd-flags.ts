@@ -84,10 +84,9 @@ const IGNORED: Readonly<Record<string, string>> = {
 /** Prefix of flags that are experimental in some versions of etcd. */
 const EXPERIMENTAL = 'experimental-'
 
-/** Other names of `serve`'s flags, in older versions of etcd and of Quorate. */
+/** Other names of `serve`'s flags, in older versions of etcd. */
 const RENAMED: Readonly<Record<string, string>> = {
   'log-output': 'log-outputs',
-  'front-door-key-file': 'client-signing-key-file',
   'experimental-corrupt-check-time': 'corrupt-check-time',
   'experimental-watch-progress-notify-interval': 'watch-progress-notify-interval',
   'experimental-peer-skip-client-san-verification': 'peer-skip-client-san-verification',
@@ -106,18 +105,31 @@ const REFUSED: Readonly<Record<string, string>> = {
   proxy: PROXY,
 }
 
+/**
+ * Former flags of Quorate, each with its replacement. They are listed so that they also fail as
+ * environment variables, where an unknown name would be ignored.
+ */
+const REPLACED: Readonly<Record<string, string>> = {
+  'front-door-key-file': 'client-signing-key-file',
+}
+
 /** The names of all flags that `serve` ignores, rejects or treats as aliases. */
 export const ETCD_FLAGS: readonly string[] = [
   ...Object.keys(IGNORED),
   ...Object.keys(REFUSED),
   ...Object.keys(IGNORED).map((name) => EXPERIMENTAL + name),
   ...Object.keys(RENAMED),
+  ...Object.keys(REPLACED),
 ]
 
 const KNOWN = new Set(ETCD_FLAGS)
 
 export function isEtcdFlag(name: string): boolean {
   return KNOWN.has(name)
+}
+
+export function isReplacedFlag(name: string): boolean {
+  return Object.hasOwn(REPLACED, name)
 }
 
 /** Returns the current name of a flag that may be given by an older name. */
@@ -130,6 +142,7 @@ export function currentFlagName(name: string): string {
  * a flag that is rejected.
  */
 export function checkEtcdFlag(name: string, { value, from }: RawSetting): string | null {
+  if (isReplacedFlag(name)) throw usageError(`${from}: renamed to --${REPLACED[name]}`)
   if (isOff(value) || (name === 'logger' && value === 'zap')) return null
   const refusal = REFUSED[name]
   if (refusal !== undefined) throw usageError(`${from}: not supported: ${refusal}`)

@@ -32,7 +32,7 @@ export interface ClientFlags extends UserFlags {
   readonly mustConfirm?: boolean
   /** PBFT: QUORATE_CLUSTER_FILE is set, but is ignored because there is no signing key. */
   readonly ignoresClusterFile?: boolean
-  /** TLS: the key of `cert`. Without a certificate it is an older name of `signingKey`. */
+  /** TLS: the key of `cert`. */
   readonly key?: string
   readonly cert?: string
   readonly cacert?: string
@@ -59,6 +59,8 @@ export function tlsOf(flags: ClientFlags): { readonly tls?: TlsOptions } {
   if (isPlain === null) throw usageError('--insecure-transport: expected true or false')
   if (cert !== undefined && key === undefined)
     throw usageError(`--key is missing: the private key of the certificate in ${cert}`)
+  if (cert === undefined && key !== undefined)
+    throw usageError("--key: it needs --cert; for PBFT's signing key, use --signing-key")
   const isWanted = cacert !== undefined || cert !== undefined || insecureSkipTlsVerify === true
   if (!isWanted && isPlain) return {}
   return {
@@ -217,8 +219,8 @@ export async function withSubmitter<T>(
   work: (client: Client, isPbft: boolean) => Promise<T>,
   extra: Pick<ClientOptions, 'dial'> = {},
 ): Promise<T> {
-  const { clusterFile, key, cert, signingKey } = flags
-  const hasKey = signingKey !== undefined || (key !== undefined && cert === undefined)
+  const { clusterFile, signingKey } = flags
+  const hasKey = signingKey !== undefined
   // Import the key code only if a key or cluster file is given.
   const pbft =
     clusterFile === undefined && !hasKey ? {} : (await import('./cluster-keys.js')).keysOf(flags)

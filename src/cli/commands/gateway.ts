@@ -21,7 +21,7 @@ const WATCH_MS_MAX = 60_000
 export interface GatewayFlags {
   readonly clusterFile?: string
   readonly signingKeyFile?: string
-  /** The key of `clientCertFile`. Without a certificate, an older name of `signingKeyFile`. */
+  /** The key of `clientCertFile`. */
   readonly clientKeyFile?: string
   readonly clientCertFile?: string
   readonly cacert?: string
@@ -56,13 +56,13 @@ export async function gateway(flags: GatewayFlags): Promise<void> {
 
 /** Throws CliError for the first invalid flag. */
 export function toGatewayConfig(flags: GatewayFlags): GatewayConfig {
-  const { clusterFile } = flags
+  const { clusterFile, signingKeyFile } = flags
   if (clusterFile === undefined)
     throw usageError(
       '--cluster-file: missing; expected the file that `quorate pki` wrote, or cluster.json of `quorate dev --protocol pbft`',
     )
-  const key = signingKeyOf(flags)
-  if (key === null)
+  const replicaTls = replicaTlsOf(flags)
+  if (signingKeyFile === undefined)
     throw usageError(
       '--signing-key-file: missing; expected the private key of a client, as `quorate pki --clients` writes it',
     )
@@ -72,7 +72,7 @@ export function toGatewayConfig(flags: GatewayFlags): GatewayConfig {
       `--watch-interval: expected ${WATCH_MS_MIN} ms to ${WATCH_MS_MAX / 1_000} s, got ${watchMs} ms`,
     )
   const listen = listenOf(flags.listen, flags.certFile !== undefined)
-  const replicaTls = replicaTlsOf(flags)
+  const key = { flag: '--signing-key-file', file: signingKeyFile }
   const cluster = clusterOf(clusterFile)
   const signer = signerOf(key)
   checkIsNoReplica(signer, key, cluster)
@@ -112,6 +112,10 @@ function portTlsOf(flags: GatewayFlags, listen: Address): { readonly tls?: TlsCo
 function replicaTlsOf({ cacert, clientCertFile, clientKeyFile }: GatewayFlags): TlsOptions | null {
   if (clientCertFile !== undefined && clientKeyFile === undefined)
     throw usageError(`--client-key-file is missing: the private key of ${clientCertFile}`)
+  if (clientCertFile === undefined && clientKeyFile !== undefined)
+    throw usageError(
+      '--client-key-file: it needs --client-cert-file; for the signing key, use --signing-key-file',
+    )
   if (cacert === undefined && clientCertFile === undefined) return null
   return {
     ...(cacert === undefined ? {} : { caFile: cacert }),
@@ -127,14 +131,6 @@ function listenOf(text: string, secure: boolean): Address {
   const parsed = parseUrl(url, { portZero: true })
   if ('value' in parsed) return parsed.value
   throw usageError(`--listen: expected host:port, got ${JSON.stringify(text)}`)
-}
-
-function signingKeyOf(flags: GatewayFlags): KeyFlag | null {
-  const { signingKeyFile, clientKeyFile, clientCertFile } = flags
-  if (signingKeyFile !== undefined) return { flag: '--signing-key-file', file: signingKeyFile }
-  return clientKeyFile === undefined || clientCertFile !== undefined
-    ? null
-    : { flag: '--client-key-file', file: clientKeyFile }
 }
 
 /** Rejects a replica's key, with which the gateway could vote. */

@@ -112,7 +112,6 @@ export function addTables(program: Command): void {
     .argument('<queue>')
     .argument('[ids...]')
     .option('--all', 'all dead jobs')
-    .addOption(new Option('--dead').hideHelp())
   states(sub('cancel', 'remove jobs', async () => (await jobs()).cancel))
     .argument('<queue>')
     .argument('[ids...]')

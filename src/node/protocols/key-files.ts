@@ -29,8 +29,6 @@ export interface PbftFiles {
    * `clientKeyFile`. Whoever reaches the client port then acts with that key. Default: false.
    */
   readonly signRawCommands?: boolean
-  /** @deprecated Older name of `clientKeyFile`. */
-  readonly frontDoorKeyFile?: string
 }
 
 export interface LoadedKeys {
@@ -58,7 +56,7 @@ export function readKeys(files: PbftFiles, names: readonly string[]): LoadedKeys
         USAGE,
         `${files.clusterFile} names ${told.join(', ')}, and the initial cluster is ${names.join(', ')}: they must be the same nodes`,
       )
-    const clientKeyFile = files.clientKeyFile ?? files.frontDoorKeyFile
+    const { clientKeyFile } = files
     return {
       token,
       keys: {

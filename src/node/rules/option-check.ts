@@ -36,8 +36,7 @@ const CHECKED: readonly Omit<ServeOption, 'flag'>[] = [
 const KNOWN: readonly string[] = [
   ...CHECKED.map(({ option }) => option),
   // The options that have no corresponding flag.
-  ...['machine', 'log', 'forward', 'signal', 'tls.plaintext', 'pbft.frontDoorKeyFile'],
-  'archive.credentials',
+  ...['machine', 'log', 'forward', 'signal', 'tls.plaintext', 'archive.credentials'],
   ...Object.keys(DEFAULT_TIMING).map((field) => `timing.${field}`),
   ...Object.keys(DEFAULT_LIMITS).map((field) => `limits.${field}`),
 ]
@@ -46,7 +45,7 @@ export function isNodeOption(name: string): boolean {
   return KNOWN.some((known) => known.split('.')[0] === name)
 }
 
-/** Invalid values of these options only warn, because 0.3.0 accepted them. */
+/** These options may be numbers outside the range of their flag, which only causes a warning. */
 const LENIENT = /^(timing|limits)\./
 
 /** Logs a warning, or emits a process warning if the application has no logger. */
@@ -60,6 +59,9 @@ export function checkOptions(options: object): string[] {
   const warnings: string[] = []
   for (const [option, value] of flattened(options)) {
     if (value === undefined) continue
+    // A warning is not enough: the replica would start, and then reject every command.
+    if (option === 'pbft.frontDoorKeyFile')
+      throw new NodeError(USAGE, `${option}: renamed to pbft.clientKeyFile`)
     if (!KNOWN.includes(option)) warnings.push(unknown(option))
     const accepts = CHECKED.find((row) => row.option === option)?.accepts
     if (accepts === undefined || value === null) continue
@@ -69,7 +71,8 @@ export function checkOptions(options: object): string[] {
     if (expected === null) continue
     const got = typeof value === 'string' ? JSON.stringify(value) : String(value)
     const problem = `${option}: expected ${expected}, got ${got}`
-    if (invalid !== null && !LENIENT.test(option)) throw new NodeError(USAGE, problem)
+    const isNumber = 'min' in accepts && typeof value === 'number' && !Number.isNaN(value)
+    if (invalid !== null && !(isNumber && LENIENT.test(option))) throw new NodeError(USAGE, problem)
     warnings.push(problem)
   }
   return warnings

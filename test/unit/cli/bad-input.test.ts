@@ -45,7 +45,15 @@ const CASES: readonly [readonly string[], number, string][] = [
     2,
     '--cluster-file: required with PBFT',
   ],
-  [serve('--key-file', 'x'), 2, 'add --protocol pbft'],
+  [serve('--signing-key-file', 'x'), 2, 'add --protocol pbft'],
+  [serve('--key-file', 'x'), 2, '--key-file: it needs --cert-file'],
+  [serve('--front-door-key-file', 'x'), 2, 'renamed to --client-signing-key-file'],
+  [
+    ['get', 'a', '--key', 'x'],
+    2,
+    "--key: it needs --cert; for PBFT's signing key, use --signing-key",
+  ],
+  [['tables', 'retry', 'mail', '--all', '--dead'], 2, "unknown option '--dead'"],
   [serve('--election-timout', '5'), 2, 'Did you mean --election-timeout?'],
   [['dev', '--base-port', 'abc'], 2, '--base-port: expected a whole number'],
   [

@@ -7,6 +7,7 @@ import { join, resolve } from 'node:path'
 import { afterAll, describe, expect, it } from 'vitest'
 import { CliError } from '../../../src/cli/errors.js'
 import { toServeConfig } from '../../../src/cli/serve-config.js'
+import { envNameOf } from '../../../src/cli/serve-flags.js'
 import { gatherSettings } from '../../../src/cli/serve-written.js'
 import { freePorts } from '../../support/ports.js'
 
@@ -48,6 +49,28 @@ describe('flags of etcd without an effect in Quorate', () => {
   it('flags for safety are rejected unless they are off', () => {
     expect(refusal({ discovery: 'http://d' })).toMatch(/^2 --discovery/)
     expect(config({ clientCertAuth: 'false', proxy: 'off' }).warnings).toEqual([])
+  })
+})
+
+describe.each([
+  ['front-door-key-file', 'frontDoorKeyFile', 'renamed to --client-signing-key-file'],
+  ['key-file', 'keyFile', "it needs --cert-file; for PBFT's signing key, use --signing-key-file"],
+])('%s as a signing key is rejected', (name, option, advice) => {
+  const pbft = { protocol: 'pbft', signingKeyFile: 'n1.key', clientSigningKeyFile: 'c.key' }
+
+  it('as a flag', () => {
+    expect(refusal({ ...pbft, [option]: 'a.key' })).toBe(`2 --${name}: ${advice}`)
+  })
+
+  it.each(['QUORATE', 'ETCD'])('as a variable of %s', (prefix) => {
+    const variable = envNameOf(name, prefix)
+    expect(refusal(pbft, { [variable]: 'a.key' })).toBe(`2 ${variable}: ${advice}`)
+  })
+
+  it('in a config file', () => {
+    const configFile = join(dir, 'former.yaml')
+    writeFileSync(configFile, `${name}: a.key`)
+    expect(refusal({ ...pbft, configFile })).toBe(`2 ${configFile}: ${name}: ${advice}`)
   })
 })
 

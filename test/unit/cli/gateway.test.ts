@@ -41,10 +41,12 @@ describe('quorate gateway', () => {
     })
   })
 
-  it('accepts the older name of the key', () => {
+  it('rejects a TLS key without its certificate, and names the flag of the signing key', () => {
     const { signingKeyFile, ...others } = flags()
-    const { signer } = toGatewayConfig({ ...others, clientKeyFile: at('alice.key') })
-    expect(signer.publicKey).toEqual(toGatewayConfig(flags()).signer.publicKey)
+    for (const given of [others, flags()])
+      expect(() => toGatewayConfig({ ...given, clientKeyFile: at('alice.key') })).toThrow(
+        '--client-key-file: it needs --client-cert-file; for the signing key, use --signing-key-file',
+      )
   })
 
   const { clusterFile: _, ...noCluster } = flags()
