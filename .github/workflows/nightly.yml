@@ -41,7 +41,7 @@ jobs:
       matrix:
         suite: ${{ fromJSON(needs.list.outputs.suites) }}
     steps:
-      # The upgrade suite builds earlier releases from the history.
+      # Several suites build the last release from the history.
       - uses: actions/checkout@v5
         with:
           fetch-depth: 0

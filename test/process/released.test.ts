@@ -1,18 +1,7 @@
 /** Data directories written by released versions (test/released/write.mjs) open with all their content. */
-import {
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  truncateSync,
-  writeFileSync,
-} from 'node:fs'
+import { existsSync, mkdtempSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { dirname, join } from 'node:path'
-import { brotliDecompressSync } from 'node:zlib'
+import { join } from 'node:path'
 import { describe, expect, it, onTestFailed, onTestFinished } from 'vitest'
 import { LocalCluster, type LocalOptions } from '../../src/cli/local/cluster.js'
 import { FEATURES } from '../../src/consensus/features.js'
@@ -21,23 +10,22 @@ import { openTables, table } from '../../src/tables/index.js'
 import {
   AUTO_JOIN,
   formatsOf,
-  isBefore,
   loseDisk,
   runIndexes,
   runTables,
   voters,
 } from '../released/clusters.mjs'
 import { appendJournal, embedJournal, readJournal } from '../released/journal.mjs'
+import {
+  isBefore,
+  releasesWith,
+  type StoredFile,
+  sampleOf,
+  unpackFiles,
+} from '../released/samples.mjs'
 import { embedShop, readShop, sell } from '../released/shop.mjs'
 import { runHere } from '../unit/cli/run.js'
 import { dumpLogs, quorate } from './support/cluster.js'
-
-interface StoredFile {
-  readonly name: string
-  readonly hex: string
-  /** Zeros follow the content up to this size. */
-  readonly size?: number
-}
 
 interface StoreSample {
   readonly files: readonly StoredFile[]
@@ -77,21 +65,14 @@ interface FirstSample {
   readonly expected: { readonly now: unknown; readonly past: unknown; readonly leased: unknown }
 }
 
-const FOLDER = join(import.meta.dirname, '../released')
-const LATER = readdirSync(FOLDER).filter((name) => /^[0-9.]+$/.test(name) && name !== '0.1.0')
-const WITH_TABLES = LATER.filter((name) => !isBefore(name, '0.4.0'))
-const WITH_INDEXES = LATER.filter((name) => !isBefore(name, '0.5.0'))
-const WITH_PARTIES = LATER.filter((name) => !isBefore(name, '0.6.0'))
-const WITHOUT_ROOT = LATER.filter((name) => !isBefore(name, '0.7.0'))
-const WITH_DEFINED = LATER.filter((name) => !isBefore(name, '0.8.0'))
+const LATER = releasesWith('raft-store')
+const WITH_TABLES = releasesWith('raft-tables')
+const WITH_INDEXES = releasesWith('raft-indexes')
+const WITH_PARTIES = releasesWith('pbft-parties')
+const WITHOUT_ROOT = releasesWith('pbft-rootless')
+const WITH_DEFINED = releasesWith('raft-defined')
 const ROOT = join(import.meta.dirname, '../..')
 const NOT_PERMITTED = 6
-
-function sampleOf<T>(release: string, name: string): T {
-  return JSON.parse(
-    brotliDecompressSync(readFileSync(join(FOLDER, release, `${name}.json.br`))).toString(),
-  )
-}
 
 function lastSnapshotOf(files: readonly StoredFile[], node: string): number {
   const pattern = new RegExp(`^${node}/snap/snap-(\\w+)\\.snap$`)
@@ -103,11 +84,7 @@ function lastSnapshotOf(files: readonly StoredFile[], node: string): number {
 async function unpack(files: readonly StoredFile[], options: LocalOptions): Promise<LocalCluster> {
   const root = mkdtempSync(join(tmpdir(), 'quorate-released-'))
   onTestFinished(() => rmSync(root, { recursive: true, force: true }))
-  for (const { name, hex, size } of files) {
-    mkdirSync(dirname(join(root, name)), { recursive: true, mode: 0o700 })
-    writeFileSync(join(root, name), hex, { encoding: 'hex', mode: 0o600 })
-    if (size !== undefined) truncateSync(join(root, name), size)
-  }
+  unpackFiles(files, root)
   const door = join(root, 'pki/door.key')
   const flags = (name: string) => [
     ...['--signing-key-file', join(root, `pki/${name}.key`)],

@@ -6,18 +6,17 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { LocalCluster } from '../../dist/cli/local/cluster.js'
 import { FEATURES } from '../../dist/consensus/features.js'
+import { isBefore } from './samples.mjs'
 
 /** Longer than any restart of a node takes: a client with a shorter timeout would give up too early. */
 export const TIMEOUT_MS = 30_000
 
 export const programOf = (build) => join(build, 'bin/quorate.js')
-export const isBefore = (version, other) =>
-  version.localeCompare(other, 'en', { numeric: true }) < 0
 export const pkiFile = ({ root }, name) => join(root, 'pki', name)
 
 /** The last release up to this one that had formats of its own. */
 export const formatsOf = (version) =>
-  Object.values(FEATURES).findLast((one) => !isBefore(version, one)) ?? '0.1.0'
+  Object.values(FEATURES).findLast((one) => !isBefore(version, one))
 
 /** Returns the output of a command that has to succeed. */
 export async function quorate(build, ...words) {
@@ -33,12 +32,17 @@ function clientFlags({ endpoints }) {
   return ['--endpoints', endpoints.join(), '--command-timeout', `${TIMEOUT_MS}ms`]
 }
 
-/** Starts no node. Over PBFT all nodes sign requests as the client `door`, unless `isKeyless`. */
-export async function createCluster(build, { isKeyless = false, pkiFlags = [], ...options }) {
+/** Starts no node. */
+export async function createCluster(build, options) {
   if (options.protocol === 'pbft') {
     const names = ['--nodes', 'n1,n2,n3,n4', '--clients', 'door,ann', '--allow-anonymous-clients']
-    await quorate(build, 'pki', ...names, ...pkiFlags, '--dir', pkiFile(options, ''))
+    await quorate(build, 'pki', ...names, '--dir', pkiFile(options, ''))
   }
+  return await openCluster(build, options)
+}
+
+/** The same with the keys in `root`. Over PBFT all nodes sign requests as the client `door`, unless `isKeyless`. */
+export async function openCluster(build, { isKeyless = false, ...options }) {
   const keys = {
     clusterFile: pkiFile(options, 'cluster.json'),
     flags: (name) => [
@@ -54,10 +58,9 @@ export async function startAll({ nodes }) {
   await Promise.all(nodes.map((node) => node.ready()))
 }
 
-/** Over Raft n4 replaces n1. Over PBFT n2 gets a new key; from 0.3.0 on, n5 is also added and n1 removed. */
-export async function changeMembers(cluster, build, version) {
-  if (cluster.protocol === 'raft')
-    return await finishReplacement(cluster, build, beginReplacement(cluster, build))
+/** Over Raft n4 replaces n1. Over PBFT n2 gets a new key, n5 is added and n1 removed. */
+export async function changeMembers(cluster, build) {
+  if (cluster.protocol === 'raft') return await replaceFirst(cluster, build)
   const replaced = cluster.node('n2')
   await replaced.stop('SIGKILL')
   rmSync(replaced.dataDir, { recursive: true })
@@ -69,7 +72,6 @@ export async function changeMembers(cluster, build, version) {
   ])
   renameSync(pkiFile(cluster, 'new.key'), pkiFile(cluster, 'n2.key'))
   await replaced.restart({ program: programOf(build) })
-  if (isBefore(version, '0.3.0')) return
   const added = cluster.add('n5')
   await signedChange(cluster, build, [
     ...['add', 'n5', '--public-key', await newKey(cluster, build, 'n5')],
@@ -83,19 +85,12 @@ export async function changeMembers(cluster, build, version) {
   cluster.remove('n1')
 }
 
-/** Returns the running command that replaces n1 by n4. */
-export function beginReplacement(cluster, build) {
-  const words = ['member', 'replace', 'n1', ...clientFlags(cluster)]
-  return cluster.spawn(process.execPath, [
-    programOf(build),
-    ...words,
-    '--peer-urls',
-    cluster.add('n4').peerUrl,
+/** Starts n4 with the variables that `member replace` prints, and waits for the end of the command and of n1. */
+async function replaceFirst(cluster, build) {
+  const replacing = cluster.spawn(process.execPath, [
+    ...[programOf(build), 'member', 'replace', 'n1', ...clientFlags(cluster)],
+    ...['--peer-urls', cluster.add('n4').peerUrl],
   ])
-}
-
-/** Starts n4 with the variables that the command prints, and waits for the end of the command and of n1. */
-export async function finishReplacement(cluster, build, replacing) {
   await replacing.logs(/JOIN_TOKEN=".+"\n/)
   const variables = [...replacing.log.matchAll(/^(\w+)="(.*)"$/gm)].map((match) => match.slice(1))
   const replaced = cluster.node('n1').process
@@ -147,16 +142,15 @@ export async function enableUsers(cluster, build) {
   return [root, ann]
 }
 
-/** Writes as that second user, through `quorate.v1`. */
+/** The flags with which a command acts as that second user. */
+export function annFlags(cluster) {
+  if (cluster.protocol === 'raft') return ['--user', 'ann:secret']
+  return ['--cluster-file', cluster.clusterFile, '--signing-key', pkiFile(cluster, 'ann.key')]
+}
+
+/** Writes as that user, through `quorate.v1`. */
 export function putAsAnn(cluster, build, key) {
-  const keys = [
-    '--cluster-file',
-    pkiFile(cluster, 'cluster.json'),
-    '--signing-key',
-    pkiFile(cluster, 'ann.key'),
-  ]
-  const login = cluster.protocol === 'raft' ? ['--user', 'ann:secret'] : keys
-  return command(cluster, build, 'put', key, 'by ann', ...login)
+  return command(cluster, build, 'put', key, 'by ann', ...annFlags(cluster))
 }
 
 /** Runs a step of tables.mjs, and throws if one of its checks fails. */

@@ -1,4 +1,4 @@
-// A defined machine, embedded with any build from 0.8.0 on. The recorded logs replay its commands, so do not change them.
+// A defined machine, embedded with any build. The recorded logs replay its commands, so do not change them.
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { inspect } from 'node:util'

@@ -84,7 +84,7 @@ async function write() {
 
 async function resume() {
   const errors = []
-  // From 0.5.0 on, the instance that takes a job over reports that its claim ran out.
+  // The instance that takes a job over reports that its claim ran out.
   const onError = ({ kind, key }) => {
     if (kind !== 'JobFailed' || key !== 'claimed') errors.push(kind)
   }
@@ -92,7 +92,7 @@ async function resume() {
   deepEqual(await db.read(({ users }) => users.list()), USERS)
   deepEqual(await db.read(({ orders }) => orders.list({ prefix: ['ada'] })), ORDERS)
   deepEqual(await db.read(({ sessions }) => sessions.list()), [['open', 'ada']])
-  // Only what was written from 0.5.0 on has a time and a stack.
+  // The time and the stack are absent in older samples.
   const dead = await db.read(({ mail }) => mail.dead())
   deepEqual(
     dead.map(({ failedAt: _failedAt, stack: _stack, ...rest }) => rest),

@@ -1,4 +1,4 @@
-/** The recipes of docs/archive.md and docs/two-machines.md, and the way back to 0.5.0, against MinIO. */
+/** The recipes of docs/archive.md and docs/two-machines.md, and the way back to the last release, against MinIO. */
 
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -7,11 +7,14 @@ import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { VERSION } from '../../../src/base/version.js'
 import { openTables, table } from '../../../src/tables/index.js'
 import { MAIN } from '../../process/support/cluster.js'
 import { embedded, read, write } from '../../process/support/embedded-nodes.js'
+import { formatsOf } from '../../released/clusters.mjs'
+import { isBefore, LAST_RELEASE } from '../../released/samples.mjs'
 import { freePorts } from '../../support/ports.js'
-import { buildRelease } from '../upgrade/releases.mjs'
+import { buildLastRelease } from '../upgrade/last-release.mjs'
 import { startMinio } from './minio.mjs'
 
 const POLL = { timeout: 120_000, interval: 500 }
@@ -316,9 +319,8 @@ describe('two machines', () => {
   })
 })
 
-it('0.5.0 and this build take turns on an archive with an undo', { timeout: 900_000 }, async () => {
-  // The variable names a checkout of that release that is built already.
-  const folder = process.env.QUORATE_RELEASED ?? buildRelease('0.5.0', scratch)
+it('two releases take turns on an archive with an undo', { timeout: 900_000 }, async () => {
+  const folder = buildLastRelease(scratch)
   const released = createRequire(join(folder, 'package.json'))('quorate/tables')
   const own = ownArchive()
   await visit(own, 'a')
@@ -327,7 +329,8 @@ it('0.5.0 and this build take turns on an archive with an undo', { timeout: 900_
   const undone = { ...own, dataDir: newDisk() }
   await visit({ ...undone, restoreAt }, 'b')
   // A restore begins a new cluster, with the features of its release. The way back is through the archive.
-  await expect(visit(undone, 'c', released)).rejects.toThrow('or later')
+  if (isBefore(LAST_RELEASE, formatsOf(VERSION)))
+    await expect(visit(undone, 'c', released)).rejects.toThrow('or later')
   expect(await visit(own, 'c', released)).toBe('abc')
   const unused = { ...own, dataDir: newDisk() }
   await visit(unused, undefined, released)

@@ -1,14 +1,13 @@
-// `npm run test:helm -- [--only NAME,...] [--jobs N] [--programs FOLDER] [--built FOLDER]`: installs the chart and the
+// `npm run test:helm -- [--only NAME,...] [--jobs N] [--programs FOLDER]`: installs the chart and the
 // manifests of deploy/ in Kubernetes 1.34, and follows docs/helm.md while a client writes. All is real but the kubelet:
 // its stand-in runs pods as processes. Needs Linux, root, bubblewrap and nftables.
 // `--jobs`: scenarios at a time. `--programs`: those of Kubernetes, helm and coredns, which micromamba otherwise
-// installs. `--built`: a checkout of 0.3.0 or 0.4.0 that is already built; it can be given twice.
+// installs.
 import { execFileSync } from 'node:child_process'
-import { join, resolve } from 'node:path'
+import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { launch } from '../kubernetes/launch.mjs'
-import { buildRelease } from '../upgrade/releases.mjs'
-import { FIRST_CHART, RELEASED, versionOf } from './images.mjs'
+import { buildLastRelease } from '../upgrade/last-release.mjs'
 import { SCENARIOS } from './scenarios/index.mjs'
 
 const ALL = Object.keys(SCENARIOS)
@@ -18,7 +17,6 @@ const { values } = parseArgs({
     only: text,
     jobs: { ...text, default: '3' },
     programs: text,
-    built: { ...text, multiple: true, default: [] },
   },
 })
 const names = values.only?.split(',') ?? ALL
@@ -38,13 +36,6 @@ launch('helm', {
     execFileSync('npx', ['--yes', 'node@24', '--print', 'process.execPath'], {
       encoding: 'utf8',
     }).trim(),
-    ...Object.entries({ released: RELEASED, 'first-chart': FIRST_CHART })
-      .filter(([prefix]) => names.some((name) => name.startsWith(prefix)))
-      .map(([, version]) =>
-        resolve(
-          values.built.find((one) => versionOf(one) === version) ??
-            buildRelease(version, downloads),
-        ),
-      ),
+    ...(names.some((name) => name.startsWith('released')) ? [buildLastRelease(downloads)] : []),
   ],
 })

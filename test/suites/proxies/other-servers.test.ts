@@ -7,22 +7,21 @@ import { expect, it, onTestFinished } from 'vitest'
 import { LocalCluster } from '../../../src/cli/local/cluster.js'
 import { EtcdClient, type Watch } from '../../../src/client/index.js'
 import { TcpProxy } from '../interop/support/tcp-proxy.js'
-import { buildRelease } from '../upgrade/releases.mjs'
+import { buildLastRelease } from '../upgrade/last-release.mjs'
 
 const KEYS = 10
 /** Cuts after these times, of which the longer ones include heartbeats. */
 const CONNECTED_MS = [300, 5_050, 50, 11_000, 1_000, 5_500]
 
-/** `RELEASE_DIR` names a build of the release, which saves a minute. */
 function release(): string {
   const checkouts = mkdtempSync(join(tmpdir(), 'quorate-release-'))
   onTestFinished(() => rmSync(checkouts, { recursive: true }))
-  return join(process.env.RELEASE_DIR ?? buildRelease('0.7.0', checkouts), 'bin/quorate.js')
+  return join(buildLastRelease(checkouts), 'bin/quorate.js')
 }
 
 it.each([
   ['etcd', () => 'etcd'],
-  ['Quorate 0.7.0', release],
+  ['the last release', release],
 ])('on %s, each watch delivers each event once and in order', async (_, programOf) => {
   const cluster = await LocalCluster.start({ program: programOf(), nodes: 1 })
   const proxy = await TcpProxy.start(cluster.endpoints[0]!)

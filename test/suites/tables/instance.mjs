@@ -21,7 +21,6 @@ const LAYOUT = {
 const onError = ({ kind, message }) => console.log(kind, message)
 const db = openTables(store, LAYOUT, { onError })
 let withIndex = null
-let resume = null
 let worker = null
 let shown = null
 
@@ -87,19 +86,6 @@ const CALLS = {
     return withIndex.read(({ people }) => people.by.city.list(), { timeoutMs: 60_000 })
   },
   verify: () => db.verifyIndex('people', 'city'),
-  /** Its first write will stop between its lease and its commit, as in a process that stalls. */
-  stallAfterGrant() {
-    const grant = store.grant.bind(store)
-    store.grant = async (...args) => {
-      const granted = await grant(...args)
-      await new Promise((resolve) => {
-        resume = resolve
-      })
-      return granted
-    }
-  },
-  isStalled: () => resume !== null,
-  resume: () => resume(),
   alarms: async () => (await store.client.alarms()).alarms.length,
   finishUpgrade: () => store.finishUpgrade(),
 }

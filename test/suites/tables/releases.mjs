@@ -1,28 +1,21 @@
-// `node test/suites/tables/releases.mjs [--built FOLDER] [--indexes]`, after a build: instances of 0.4.0 and of this
-// build share tables and a queue, while their three embedded nodes are killed and upgraded in turn. The first index
-// then refuses those of 0.4.0. `--built`: a built checkout of 0.4.0. `--indexes`: only that last part.
+// `node test/suites/tables/releases.mjs`, after a build: instances of the last release and of this build share tables,
+// an index and a queue, while their three embedded nodes are killed and upgraded in turn.
 import assert from 'node:assert/strict'
 import { randomInt } from 'node:crypto'
-import { readFileSync } from 'node:fs'
-import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { isDeepStrictEqual, parseArgs } from 'node:util'
+import { isDeepStrictEqual } from 'node:util'
 import { checkLinearizable, listAppend } from '../../../dist/check/index.js'
 import { counterexampleWords } from '../../../dist/check/report.js'
-import { buildRelease } from '../upgrade/releases.mjs'
+import { buildLastRelease } from '../upgrade/last-release.mjs'
 import * as service from './service.mjs'
 
 const { endpoints, failureOf, member, newId, start, THIS_BUILD, until } = service
-const RELEASE = '0.4.0'
 /** So many calls of each instance succeed between two kills. */
 const CALLS_BETWEEN_KILLS = 20
 const FAULTS = ['Unavailable', 'Indeterminate']
 const LISTS = [0, 1, 2, 3]
 
-const { values } = parseArgs({
-  options: { built: { type: 'string' }, indexes: { type: 'boolean' } },
-})
-const released = resolve(values.built ?? buildRelease(RELEASE, service.scratch))
+const released = buildLastRelease(service.scratch)
 const embedded = await Promise.all([0, 1, 2].map((n) => start(released, member(n))))
 // Both builds take part from the first write to the last.
 const [old, current] = await Promise.all([released, THIS_BUILD].map((b) => start(b, { endpoints })))
@@ -32,13 +25,12 @@ const events = []
 const holds = []
 const expired = new Set()
 
-if (!values.indexes) await upgrade()
+await upgrade()
 await addFirstIndex()
 console.log('releases: 1 passed, 0 failed')
 process.exit()
 
 async function upgrade() {
-  await old.call('hold', 'lasting')
   for (const instance of instances()) await serve(instance)
   await underLoad(async (moreCalls) => {
     // The first goes back once, which it can only if the load has enabled no feature.
@@ -47,15 +39,16 @@ async function upgrade() {
       at === 3 ? released : THIS_BUILD,
     ])) {
       await moreCalls()
-      console.log(`n${n} is killed, and starts with ${build === released ? RELEASE : 'this build'}`)
+      console.log(
+        `n${n} is killed, and starts with ${build === released ? 'the release' : 'this build'}`,
+      )
       await embedded[n].kill()
       embedded[n] = await serve(await start(build, member(n)))
     }
   })
-  assert.deepEqual(newFeatures(), [])
 
-  console.log('the store is filled, and the upgrade is finished')
-  await drainOnlyAfterUpgrade()
+  console.log('the upgrade is finished')
+  await embedded[0].call('finishUpgrade')
   await underLoad(async () => {})
 
   const { verdict, counterexample } = checkLinearizable(events, listAppend())
@@ -64,62 +57,40 @@ async function upgrade() {
   console.log(`${events.length / 2} transactions, ${size} jobs, ${holds.length} rows that expire`)
 }
 
-/** Instances of 0.4.0 commit plain `set`s up to the first index, and one of them even after it. */
+/** An instance of the release, whose layout has no index, writes while this build adds one. */
 async function addFirstIndex() {
   console.log('the first index is added')
-  const late = await start(released, { endpoints })
-  await late.call('stallAfterGrant')
-  const lateWrite = late.call('place', 0, 'late')
-  await until('a writer has a lease and no receipt', () => late.call('isStalled'))
+  for (let id = 0; id < 50; id++) await current.call('place', id, 'first')
   const committed = new Map()
   let sets = 0
-  const keepPlacing = async (instance, id) => {
-    for (;;) {
+  let isAdded = false
+  const keepPlacing = async (id) => {
+    // The last write begins after the index is complete.
+    for (let isLast = false; !isLast; ) {
+      isLast = isAdded
       const city = `city ${++sets}`
-      const kind = await failureOf(instance.call('place', id, city), 'Refused', ...FAULTS)
-      if (kind === 'Refused') return
-      if (kind === null) committed.set(id, city)
-      else committed.delete(id)
+      await old.call('place', id, city)
+      committed.set(id, city)
     }
   }
-  for (let id = 0; id < 50; id++) await current.call('place', id, 'first')
-  const placing = [1, 2, 3, 50].map((id) => keepPlacing(old, id))
+  const placing = [1, 2, 3, 50].map(keepPlacing)
   await until('both builds write', () => committed.size === placing.length)
-  const expectAll = async () => {
-    const [listed, rows] = [new Map(await current.call('byCity')), await current.call('people')]
-    assert.deepEqual(listed, new Map(rows))
-    for (const [id, city] of committed) assert.deepEqual(listed.get(id), { city })
-    const right = { rows: 51, missing: [], stale: [], unindexable: [], duplicates: [] }
-    assert.deepEqual(await current.call('verify'), right)
-  }
   await current.call('byCity')
+  isAdded = true
   await Promise.all(placing)
-  await expectAll()
 
-  await late.call('resume')
-  await lateWrite
-  committed.set(0, 'late')
-  await expectAll()
-  const refusal = { kind: 'Refused', message: /format 2/ }
-  for (const instance of [old, late]) {
-    await assert.rejects(instance.call('place', 0, 'refused'), refusal)
-    await assert.rejects(instance.call('people'), refusal)
-  }
-  await expectAll()
-  console.log(`0.4.0 is refused after ${sets} sets, and the index has all that it committed`)
+  const listed = new Map(await current.call('byCity'))
+  assert.deepEqual(listed, new Map(await old.call('people')))
+  for (const [id, city] of committed) assert.deepEqual(listed.get(id), { city })
+  const right = { rows: 51, missing: [], stale: [], unindexable: [], duplicates: [] }
+  assert.deepEqual(await current.call('verify'), right)
+  console.log(`the index has all rows after ${sets} sets by the release`)
 }
 
 async function serve(instance) {
   await instance.call('work')
   await instance.call('shown', 0)
   return instance
-}
-
-function newFeatures() {
-  const enabled = [0, 1, 2].flatMap((n) =>
-    Object.entries(JSON.parse(readFileSync(join(member(n).dataDir, 'node.json'))).enabled),
-  )
-  return enabled.filter(([, release]) => release > RELEASE).map(([name]) => name)
 }
 
 /** Afterwards all jobs and rows have to end, and all live queries to catch up. */
@@ -201,25 +172,4 @@ function hold(instance) {
     else expired.add(earlier)
   }
   return failureOf(holding(), ...FAULTS)
-}
-
-/** Without the reserve, a full store still answers every read that meets no expired row. */
-async function drainOnlyAfterUpgrade() {
-  const HOLD_MS = 20_000
-  for (const instance of instances()) await instance.call('rest')
-  await current.call('hold', 'expiring', HOLD_MS)
-  const hasExpired = sleep(HOLD_MS)
-  await orders.fill([old, current])
-  await hasExpired
-  await assert.rejects(current.call('release', 'lasting'), { kind: 'Refused' })
-  await assert.rejects(current.call('isHeld', 'expiring'), { kind: 'Refused', message: /expired/ })
-  assert.equal(await current.call('isHeld', 'lasting'), true)
-  for (const instance of instances()) await instance.call('work')
-  assert.deepEqual(newFeatures(), [])
-
-  await embedded[0].call('finishUpgrade')
-  await orders.awaitDeliveries(current)
-  assert(newFeatures().includes('reserve'))
-  assert.equal(await old.call('isHeld', 'expiring'), false)
-  await until('writes are accepted', async () => (await orders.add(old, 1, 100)) === null)
 }

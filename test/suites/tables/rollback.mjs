@@ -1,17 +1,15 @@
-// `node test/suites/tables/rollback.mjs [--built FOLDER]`, after a build: a directory goes from a program of 0.4.0 to
-// `openTables({ dataDir })`, and back after several starts. `--built`: a built checkout of 0.4.0.
+// `node test/suites/tables/rollback.mjs`, after a build: a directory goes from an application of the last release to
+// `openTables({ dataDir })`, and back after several starts.
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
-import { join, resolve } from 'node:path'
-import { parseArgs } from 'node:util'
+import { join } from 'node:path'
 import { openTables, table } from '../../../dist/tables/index.js'
-import { buildRelease } from '../upgrade/releases.mjs'
+import { buildLastRelease } from '../upgrade/last-release.mjs'
 import { failureOf, member, scratch, start, until } from './service.mjs'
 
 const STARTS = 3
 const FAULTS = ['Unavailable', 'Indeterminate']
-const { values } = parseArgs({ options: { built: { type: 'string' } } })
-const released = resolve(values.built ?? buildRelease('0.4.0', scratch))
+const released = buildLastRelease(scratch)
 const open = (options) => openTables(options, { holds: table() })
 const written = (instance, id) =>
   until('a write', async () => (await failureOf(instance.call('hold', id), ...FAULTS)) === null)
@@ -28,14 +26,11 @@ process.exit()
 async function goAndReturn(options) {
   const old = await start(released, options)
   await written(old, 'old')
-  const waiting = open(options)
-  await assert.rejects(
-    waiting.read(({ holds }) => holds.get('old')),
-    { kind: 'Unavailable', message: /does not share it.*stop it, or pass its endpoints/ },
-  )
+  const sharing = open(options)
+  assert.equal(await sharing.read(({ holds }) => holds.get('old')), true)
   await old.kill()
   for (let count = 1; count <= STARTS; count++) {
-    const db = count === 1 ? waiting : open(options)
+    const db = count === 1 ? sharing : open(options)
     const copy = async ({ holds }) => holds.set(`new ${count}`, await holds.get('old'))
     await db.write(copy, { timeoutMs: 120_000 })
     await db.close()

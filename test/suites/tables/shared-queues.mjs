@@ -1,15 +1,14 @@
-// `node test/suites/tables/shared-queues.mjs [--built FOLDER]`, after a build: tables of 0.4.0 meet the running marks,
-// dead jobs and crons of this build on one node. `--built`: a built checkout of 0.4.0.
+// `node test/suites/tables/shared-queues.mjs`, after a build: tables of the last release meet the running marks, dead
+// jobs and cron jobs of this build on one node.
 import assert from 'node:assert/strict'
 import { createRequire } from 'node:module'
-import { join, resolve } from 'node:path'
-import { isDeepStrictEqual, parseArgs } from 'node:util'
-import { buildRelease } from '../upgrade/releases.mjs'
+import { join } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
+import { buildLastRelease } from '../upgrade/last-release.mjs'
 import { scratch, THIS_BUILD, until } from './service.mjs'
 
 const NONE = { waiting: 0, delayed: 0, running: 0, dead: 0 }
-const { values } = parseArgs({ options: { built: { type: 'string' } } })
-const released = resolve(values.built ?? buildRelease('0.4.0', scratch))
+const released = buildLastRelease(scratch)
 const load = (build, name) => createRequire(join(build, 'package.json'))(name)
 
 const node = await load(THIS_BUILD, 'quorate').createNode({ dataDir: join(scratch, 'data') })
@@ -23,6 +22,7 @@ const old = open(released)
 let db = open(THIS_BUILD)
 const add = (id) => old.write(({ mail }) => mail.add(id, { id }))
 const refuse = () => Promise.reject(new Error('refused'))
+const summaryOf = ({ id, data, attempts, error }) => [id, data, attempts, error]
 const keysOf = async (folder) =>
   (await node.client.range(`/tables/${folder}/`, { prefix: true })).count
 const counted = (counts) =>
@@ -30,7 +30,7 @@ const counted = (counts) =>
     isDeepStrictEqual(await db.read(({ mail }) => mail.counts()), { ...NONE, ...counts }),
   )
 
-console.log('0.4.0 cancels a running job, and takes another over')
+console.log('the release cancels a running job, and takes another over')
 let worker = db.work('mail', () => new Promise(() => {}), { concurrency: 2, claimMs: 3_000 })
 await Promise.all([add('cancelled'), add('taken over')])
 await counted({ running: 2 })
@@ -41,21 +41,21 @@ worker = old.work('mail', refuse, { attempts: 1 })
 await counted({ dead: 1 })
 await worker.close()
 const dead = await db.read(({ mail }) => mail.list({ state: 'dead' }))
-assert.deepEqual(dead, [{ id: 'taken over', data: 'taken over', attempts: 1, error: 'refused' }])
-assert.equal(await keysOf('mail~running'), 2)
+assert.deepEqual(dead.map(summaryOf), [['taken over', 'taken over', 1, 'refused']])
+assert.equal(await keysOf('mail~running'), 0)
 
-console.log('0.4.0 lists and retries a dead job that expires')
+console.log('the release lists and retries a dead job that expires')
 worker = db.work('mail', refuse, { attempts: 1, deadTtlMs: 3_600_000 })
 await db.write(({ mail }) => mail.retry('taken over'))
 await counted({ dead: 1 })
 await worker.close()
-assert.deepEqual(await old.read(({ mail }) => mail.dead()), dead)
+assert.deepEqual((await old.read(({ mail }) => mail.dead())).map(summaryOf), dead.map(summaryOf))
 assert.deepEqual([await keysOf('~expiry'), await keysOf('mail~running')], [1, 0])
 assert.equal(await old.write(({ mail }) => mail.retry('taken over')), true)
 await counted({ waiting: 1 })
 assert.equal(await keysOf('~expiry'), 0)
 
-console.log('0.4.0 expires a dead job, and leaves a cron alone')
+console.log('the release expires a dead job, and leaves a cron alone')
 let runs = 0
 db.cron('tick', '* * * * * *', () => runs++)
 await until('the cron runs', () => runs > 0)

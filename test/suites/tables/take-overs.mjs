@@ -2,7 +2,7 @@
 // build. Four processes write to one directory while its holder is killed, stopped or frozen. No write is lost or
 // doubled, no call of another process fails, and after each round all of them write and see each other's writes, and
 // jobs run. The timeout is that of calls and claims. A machine with few spare cores needs more than their default.
-// With `--beside RELEASE`, two of the processes run that release. `--built FOLDER` names a built checkout of it.
+// With `--mixed`, two of the processes run the last release.
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -14,7 +14,7 @@ import { nextInt, seededRandom } from '../../../dist/base/random.js'
 import { LocalProcess, POLL_MS, WAIT_MS_MAX } from '../../../dist/cli/local/process.js'
 import { readHolder } from '../../../dist/client/holder.js'
 import { openTables, queue, table } from '../../../dist/tables/index.js'
-import { buildRelease } from '../upgrade/releases.mjs'
+import { buildLastRelease } from '../upgrade/last-release.mjs'
 
 const FAULTS = ['SIGKILL', 'SIGTERM', 'SIGSTOP']
 const option = (value) => ({ type: 'string', default: value })
@@ -24,8 +24,7 @@ const { values } = parseArgs({
     'freeze-ms': option('5000'),
     'timeout-ms': option('15000'),
     seed: option('1'),
-    beside: { type: 'string' },
-    built: { type: 'string' },
+    mixed: { type: 'boolean' },
   },
 })
 const random = seededRandom(Number(values.seed))
@@ -38,7 +37,7 @@ const all = []
 const running = () => all.filter(({ process }) => process.alive)
 
 try {
-  const released = values.beside && (values.built ?? buildRelease(values.beside, root))
+  const released = values.mixed && buildLastRelease(root)
   const other = released ? pathToFileURL(join(released, 'dist/modules/tables.js')).href : THIS_BUILD
   // The release creates the directory, which otherwise would have features that it lacks.
   start(other)

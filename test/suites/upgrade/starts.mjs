@@ -1,4 +1,4 @@
-// Each way to begin a cluster, done by an earlier release. The nodes keep the settings of their first start, which
+// Each way to begin a cluster, done by the last release. The nodes keep the settings of their first start, which
 // operators seldom remove, through a restart of all at once with this build, the way back, and a rolling upgrade.
 import { deepEqual, equal } from 'node:assert/strict'
 import { join } from 'node:path'
@@ -6,13 +6,14 @@ import { VERSION } from '../../../dist/base/version.js'
 import { LocalCluster } from '../../../dist/cli/local/cluster.js'
 import { EtcdClient } from '../../../dist/client/index.js'
 import { AUTO_JOIN, command, programOf, quorate, voters } from '../../released/clusters.mjs'
+import { LAST_RELEASE } from '../../released/samples.mjs'
 import { serveRecords } from '../../support/dns.mjs'
 import { whileClientsWrite } from './writer.mjs'
 
 const KEY = 'from the first start'
 
 /**
- * `form` starts the nodes with the earlier release, and returns each one's options for `start`. `hasKey`: the cluster
+ * `form` starts the nodes with the last release, and returns each one's options for `start`. `hasKey`: the cluster
  * begins with data. `late`: an initial member that first starts after the upgrade.
  */
 const WAYS = {
@@ -35,7 +36,7 @@ export const STARTS = Object.entries(WAYS).map(([name, way]) => ({
   work: (cluster, builds) => upgradeUnchanged(cluster, builds, way),
 }))
 
-async function upgradeUnchanged(cluster, { before, now, version }, way) {
+async function upgradeUnchanged(cluster, { before, now }, way) {
   const settingsOf = await way.form(cluster, before, way)
   const nodes = cluster.nodes.filter(({ name }) => name !== way.late)
   const names = nodes.map(({ name }) => name)
@@ -51,7 +52,7 @@ async function upgradeUnchanged(cluster, { before, now, version }, way) {
       voters: configuration.voters,
     }))
   }
-  const first = await identities(version)
+  const first = await identities(LAST_RELEASE)
 
   await Promise.all(nodes.map((node) => node.stop('SIGKILL')))
   await startWith(nodes, now, settingsOf)

@@ -1,4 +1,5 @@
-// After an upgrade, three parties depose a root key that a thief is using. The application keeps all of its writes.
+// Three parties finish an earlier upgrade, and can then depose a root key that a thief is using. The application keeps
+// all of its writes.
 import { deepEqual, equal, match, ok, rejects } from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { join } from 'node:path'
@@ -24,14 +25,13 @@ export async function deposeStolenRoot(cluster, { before, now }) {
     `user grant-role ${ann} app`,
   ]
   await startAll(cluster)
-  for (const line of grants) await run(before, 'door', ...line.split(' '))
 
   const connect = async (name) => {
     const pbft = await readPbftTrust({ clusterFile, keyFile: keyOf(name) })
     return new Client({ endpoints: cluster.endpoints, commandTimeoutMs: TIMEOUT_MS, pbft })
   }
   const [app, thief] = [await connect('ann'), await connect('door')]
-  const writer = repeat((i) => app.put(`ann/${i}`, 'once'))
+  const writer = repeat((i) => app.put(`ann/new/${i}`, 'once'))
   const attacker = repeat(() => passRootOn(thief))
   try {
     await restartAll(cluster, now)
@@ -53,10 +53,10 @@ export async function deposeStolenRoot(cluster, { before, now }) {
     await restartAll(cluster, now)
     await Promise.all([writer.stop(), attacker.stop()])
     equal(await passRootOn(thief), false)
-    await rejects(run(now, 'door', 'get', 'ann/0'), { code: NOT_PERMITTED })
+    await rejects(run(now, 'door', 'get', 'ann/new/0'), { code: NOT_PERMITTED })
     await rejects(submit(), { stderr: /already applied/ })
     equal(await run(now, 'ann', 'user', 'list'), `${ann}\n`)
-    const { kvs } = await app.range('ann/', { prefix: true })
+    const { kvs } = await app.range('ann/new/', { prefix: true })
     deepEqual(
       kvs.map(({ version }) => Number(version)),
       writer.results.map(() => 1),
@@ -68,7 +68,6 @@ export async function deposeStolenRoot(cluster, { before, now }) {
     await Promise.allSettled([writer.stop(), attacker.stop()])
     for (const client of [app, thief]) client.close()
   }
-  await checkFileWithoutRoot(cluster, { before, now })
 }
 
 /** Returns whether another key got the role root. It also disables authentication for a moment. */
@@ -79,24 +78,6 @@ async function passRootOn(thief) {
   for (const bytes of encodeAdminCommands(lines.map((line) => line.split(' '))).commands)
     codes.push((await thief.submit(bytes))[0])
   return codes[2] === 0
-}
-
-/** The earlier release must not run such a cluster with authentication disabled. */
-async function checkFileWithoutRoot({ root, names, nodes }, { before, now }) {
-  const dir = join(root, 'without-root')
-  await quorate(now, 'pki', '--nodes', names.join(), '--clients=app', '--enable-auth', '--dir', dir)
-  const serve = [
-    ...['serve', '--protocol=pbft', '--name=n1', '--data-dir', join(dir, 'data')],
-    ...['--initial-cluster', nodes.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join()],
-    ...[
-      '--listen-peer-urls',
-      nodes[0].peerUrl,
-      '--listen-client-urls',
-      `http://${nodes[0].endpoint}`,
-    ],
-    ...['--cluster-file', join(dir, 'cluster.json'), '--signing-key-file', join(dir, 'n1.key')],
-  ]
-  await rejects(quorate(before, ...serve), { code: 2, stderr: /cluster.json: version/ })
 }
 
 /** `stop` rejects if a step has failed. */

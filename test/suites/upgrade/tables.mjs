@@ -9,11 +9,11 @@ import { restartAll } from './rolling.mjs'
 
 const PAUSE_MS = 20
 
-export async function upgradeTables(cluster, { before, now, version }) {
+export async function upgradeTables(cluster, { before, now }) {
   const place = cluster.endpoints.join()
   await startAll(cluster)
   await shareJobsWithDates(cluster, [before, now])
-  if (version !== '0.4.0') await rewriteBeside(cluster, [before, now])
+  await rewriteBeside(cluster, [before, now])
   await whileInstancesWork(cluster, [before, now], async () => {
     await runTables(before, 'write', place)
     await restartAll(cluster, now)
@@ -63,7 +63,7 @@ export async function whileInstancesWork(cluster, builds, work) {
   console.log(`${ids.length} writes and jobs by instances of both builds`)
 }
 
-/** Each build makes one attempt of each job, in both orders. The release drops what marks a Date. */
+/** Each build makes one attempt of each job, in both orders. */
 async function shareJobsWithDates(cluster, builds) {
   const at = new Date(0)
   const cases = {

@@ -1,24 +1,15 @@
-// Users keep their rights through an upgrade and back. Over Raft the way back to 0.2.0 is open while they use etcd's
-// API, and closed once one of them uses `quorate.v1`.
+// Users keep their permissions through an upgrade and back, also one that this build has added.
 import { deepEqual, equal, rejects } from 'node:assert/strict'
 import { EtcdClient } from '../../../dist/client/index.js'
-import { FEATURES } from '../../../dist/consensus/features.js'
-import {
-  enableUsers,
-  formatsOf,
-  isBefore,
-  putAsAnn,
-  startAll,
-  TIMEOUT_MS,
-} from '../../released/clusters.mjs'
-import { checkWayBack, restartAll } from './rolling.mjs'
+import { enableUsers, putAsAnn, startAll, TIMEOUT_MS } from '../../released/clusters.mjs'
+import { checkWayBack, LAST_FORMATS, ROOT_USER, restartAll } from './rolling.mjs'
 
 /** More than `--snapshot-count`, so that the release before reads a snapshot of this build. */
 const WRITES = 400
 const NOT_PERMITTED = 6
 
 export async function upgradeWithUsers(cluster, builds) {
-  const { before, now, version } = builds
+  const { before, now } = builds
   const isRaft = cluster.protocol === 'raft'
   const checkRights = async (build) => {
     await putAsAnn(cluster, build, 'ann/key')
@@ -26,7 +17,7 @@ export async function upgradeWithUsers(cluster, builds) {
   }
   await startAll(cluster)
   const users = await enableUsers(cluster, before)
-  const login = isRaft ? { user: { name: 'root', password: 'secret' } } : {}
+  const login = isRaft ? { user: ROOT_USER } : {}
   const root = new EtcdClient({
     endpoints: cluster.endpoints,
     requestTimeoutMs: TIMEOUT_MS,
@@ -49,7 +40,5 @@ export async function upgradeWithUsers(cluster, builds) {
   } finally {
     root.close()
   }
-  const used = isRaft ? FEATURES.senders : FEATURES.users
-  // From 0.4.0 on, a new cluster has all formats of its release.
-  await checkWayBack(cluster, builds, isBefore(version, '0.4.0') ? used : formatsOf(version))
+  await checkWayBack(cluster, builds, LAST_FORMATS)
 }

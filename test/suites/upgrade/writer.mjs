@@ -1,46 +1,50 @@
 // A client that writes while the cluster is upgraded, and compares the answers that it got with what is
 // stored.
 
+import { randomUUID } from 'node:crypto'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Client, EtcdClient } from '../../../dist/client/index.js'
-import { TIMEOUT_MS } from '../../released/clusters.mjs'
+import * as current from '../../../dist/client/index.js'
+import { pkiFile, TIMEOUT_MS } from '../../released/clusters.mjs'
 
+const { EtcdClient } = current
+const ANN = { name: 'ann', password: 'secret' }
 const PAUSE_MS = 5
 
 /**
  * Clients of the build `before`, of today and of etcd's API write during `work`. No write that a client could repeat
- * may fail, and none may be lost or executed twice.
+ * may fail, and none may be lost or executed twice. With `hasAuth` they act as the user ann of `enableUsers`.
  */
 export async function whileClientsWrite(
-  { endpoints, protocol },
+  cluster,
   before,
   work,
-  { hasEtcd = true } = {},
+  { hasEtcd = true, hasAuth = false } = {},
 ) {
-  const old = await import(join(before, 'dist/client/index.js'))
-  // Over PBFT they trust on first use.
-  const options = {
-    endpoints,
-    commandTimeoutMs: TIMEOUT_MS,
-    ...(protocol === 'pbft' ? { pbft: {} } : {}),
+  const { endpoints, protocol } = cluster
+  const login = hasAuth && protocol === 'raft' ? { user: ANN } : {}
+  const connect = async ({ Client, readPbftTrust }) => {
+    const options = { endpoints, commandTimeoutMs: TIMEOUT_MS, ...login }
+    if (protocol === 'raft') return new Client(options)
+    // Without a key, the client trusts on first use.
+    const files = { clusterFile: cluster.clusterFile, keyFile: pkiFile(cluster, 'ann.key') }
+    return new Client({ ...options, pbft: hasAuth ? await readPbftTrust(files) : {} })
   }
-  const today = new Client(options)
-  const writers = [
-    new Writer('of the release', new old.Client(options)),
-    new Writer('of today', today),
-  ]
-  if (hasEtcd)
-    writers.push(
-      new Writer("of etcd's API", new EtcdClient({ endpoints, requestTimeoutMs: TIMEOUT_MS })),
-    )
+  const prefix = `ann/${randomUUID()}/`
+  const today = await connect(current)
+  const old = await connect(await import(join(before, 'dist/client/index.js')))
+  const writers = [new Writer('of the release', old, prefix), new Writer('of today', today, prefix)]
+  if (hasEtcd) {
+    const client = new EtcdClient({ endpoints, requestTimeoutMs: TIMEOUT_MS, ...login })
+    writers.push(new Writer("of etcd's API", client, prefix))
+  }
   const running = writers.map((writer) => writer.run())
   try {
     await work().finally(() => {
       for (const writer of writers) writer.stop()
       return Promise.all(running)
     })
-    const { kvs } = await today.range('w/', { prefix: true })
+    const { kvs } = await today.range(prefix, { prefix: true })
     const found = new Map(kvs.map(({ key, version }) => [Buffer.from(key).toString(), version]))
     const faults = writers.flatMap((writer) => writer.faultsIn(found))
     if (faults.length > 0) throw new Error(faults.slice(0, 20).join('\n'))
@@ -58,14 +62,15 @@ class Writer {
   #faults = []
   #stopped = false
 
-  constructor(name, client) {
+  constructor(name, client, prefix) {
     this.name = name
     this.client = client
+    this.prefix = prefix
   }
 
   async run() {
     for (let i = 0; !this.#stopped; i++) {
-      const key = `w/${this.name}/${i}`
+      const key = `${this.prefix}${this.name}/${i}`
       try {
         await this.client.put(key, 'once')
         this.written.push(key)

@@ -3,21 +3,20 @@ import { backups } from './backups.mjs'
 import { copy, copyWithTls } from './copies.mjs'
 import { embedded } from './embedded.mjs'
 import { allLost, firstThreeOfFive, grownFromOne, twoOfThree } from './majority.mjs'
-import { ipv6, plainManifest, releasedToChart, releasedToManifest } from './manifests.mjs'
+import { ipv6, plainManifest, releasedManifest } from './manifests.mjs'
 import { lostVolume, renewedVolumes, rollingUpgrade, scaling } from './members.mjs'
 import { failedInstall, failedRestore, failedUpgrade } from './mistakes.mjs'
-import { dependency, firstChart, firstChartAsDependency, rendered } from './pipelines.mjs'
+import { dependency, releasedChart, releasedDependency, rendered } from './pipelines.mjs'
 
 /** By the name of their namespace. The long ones start first. */
 export const SCENARIOS = {
   backups,
-  'released-to-chart': releasedToChart,
-  'released-to-manifest': releasedToManifest,
+  'released-manifest': releasedManifest,
   'failed-upgrade': failedUpgrade,
   'failed-restore': failedRestore,
   'failed-install': failedInstall,
-  'first-chart': firstChart,
-  'first-chart-as-dependency': firstChartAsDependency,
+  'released-chart': releasedChart,
+  'released-dependency': releasedDependency,
   dependency,
   rendered,
   scaling,

@@ -1,11 +1,9 @@
-// The plain manifest, and the two ways from that of 0.3.0.
+// The plain manifest, also applied over that of the last release.
 import assert from 'node:assert/strict'
 import { until } from '../../kubernetes/until.mjs'
-import { COMMITS } from '../../upgrade/releases.mjs'
 import { Cluster } from '../cluster.mjs'
-import { run } from '../command.mjs'
-import { RELEASED, ROOT } from '../images.mjs'
 import { checkServiceNames } from './access.mjs'
+import { fromRelease } from './pipelines.mjs'
 
 export async function plainManifest(namespace) {
   const cluster = new Cluster(namespace)
@@ -38,37 +36,12 @@ export async function ipv6(namespace) {
   assert.equal(await answer.text(), '1\n')
 }
 
-export function releasedToChart(namespace) {
-  return fromReleased(namespace, 'helm install', async (cluster) => {
-    await cluster.upgrade('--set replicas=5')
-    await cluster.settled(5)
-  })
-}
-
-export function releasedToManifest(namespace) {
-  return fromReleased(namespace, 'kubectl apply')
-}
-
-async function fromReleased(namespace, text, afterwards) {
+export function releasedManifest(namespace) {
   const cluster = new Cluster(namespace)
-  const manifest = await run('git', ['show', `${COMMITS[RELEASED]}:deploy/kubernetes.yaml`], {
-    cwd: ROOT,
-  })
-  const version = async () =>
-    (await namespace.sh('kubectl exec quorate-0 -- quorate --version')).trim()
-  // Its pods do not meet the restricted profile. Those that replace them have to.
-  await namespace.enforce('baseline')
-  await namespace.sh('kubectl apply --filename -', manifest)
-  const ids = await cluster.settled(3)
-  await namespace.enforce('restricted')
-  assert.equal(await version(), RELEASED)
-  await cluster.whileWriting(async () => {
-    await namespace.follow(`From the manifest of ${RELEASED}`, { text })
-    assert.deepEqual(await cluster.settled(3), ids)
-    assert.notEqual(await version(), RELEASED)
-    for (const pod of Object.keys(ids))
-      assert.doesNotMatch(await namespace.sh(`kubectl exec ${pod} -- env`), /PEER_AUTH=optional/)
-    await cluster.replace('quorate-0', 3)
-    await afterwards?.(cluster)
+  const edit = (step) => step.replace('deploy/', `${namespace.kubernetes.released}/deploy/`)
+  return fromRelease(namespace, cluster, 3, {
+    install: () => namespace.follow('The plain manifest', { edit }),
+    upgrade: () => namespace.sh('kubectl apply --filename deploy/kubernetes.yaml'),
+    afterwards: () => cluster.replace('quorate-0', 3),
   })
 }

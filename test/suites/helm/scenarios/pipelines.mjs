@@ -1,9 +1,9 @@
-// The chart as a dependency, as output of `helm template`, and after the chart of 0.4.0.
+// The chart as a dependency, as output of `helm template`, and after the chart of the last release.
 import assert from 'node:assert/strict'
 import { parseAllDocuments, stringify } from 'yaml'
 import { until } from '../../kubernetes/until.mjs'
 import { Cluster } from '../cluster.mjs'
-import { DIGEST, FIRST_CHART, ROOT, versionOf } from '../images.mjs'
+import { DIGEST, ROOT, versionOf } from '../images.mjs'
 import { CHART, podsOf } from '../namespace.mjs'
 
 const VERSION = versionOf(ROOT)
@@ -106,10 +106,10 @@ export async function rendered(namespace) {
   })
 }
 
-export function firstChart(namespace) {
-  const checkout = namespace.kubernetes.releases[FIRST_CHART]
+export function releasedChart(namespace) {
+  const checkout = namespace.kubernetes.released
   const cluster = new Cluster(namespace)
-  return fromFirstChart(namespace, cluster, 3, {
+  return fromRelease(namespace, cluster, 3, {
     install: () =>
       namespace.sh(`helm install quorate ${checkout}/${CHART} --set backup.schedule=@yearly`),
     upgrade: () => cluster.upgrade(''),
@@ -123,15 +123,14 @@ export function firstChart(namespace) {
   })
 }
 
-/** It has the bare name of the release, which a new dependency does not get. */
-export function firstChartAsDependency(namespace) {
+export function releasedDependency(namespace) {
   const deploy = async (checkout) => {
     writeParent(namespace, checkout)
     await namespace.sh('helm dependency update ./shop')
     await namespace.sh('helm upgrade --install shop ./shop --set quorate.replicas=1')
   }
-  return fromFirstChart(namespace, new Cluster(namespace, 'shop'), 1, {
-    install: () => deploy(namespace.kubernetes.releases[FIRST_CHART]),
+  return fromRelease(namespace, new Cluster(namespace, 'shop-quorate'), 1, {
+    install: () => deploy(namespace.kubernetes.released),
     upgrade: () => deploy(ROOT),
     async afterwards() {
       await namespace.sh('helm uninstall shop')
@@ -140,7 +139,7 @@ export function firstChartAsDependency(namespace) {
   })
 }
 
-async function fromFirstChart(namespace, cluster, count, { install, upgrade, afterwards }) {
+export async function fromRelease(namespace, cluster, count, { install, upgrade, afterwards }) {
   const pod = `${cluster.name}-0`
   const version = async () =>
     (await namespace.sh(`kubectl exec ${pod} -- quorate --version`)).trim()
@@ -151,7 +150,8 @@ async function fromFirstChart(namespace, cluster, count, { install, upgrade, aft
   await install()
   const ids = await cluster.settled(count)
   const before = await kept()
-  assert.equal(await version(), FIRST_CHART)
+  const retention = await retentionOf(namespace, pod)
+  assert.equal(await version(), versionOf(namespace.kubernetes.released))
   await cluster.whileWriting(async () => {
     await upgrade()
     assert.deepEqual(await cluster.settled(count), ids)
@@ -160,7 +160,7 @@ async function fromFirstChart(namespace, cluster, count, { install, upgrade, aft
     await afterwards()
     await cluster.settled(count)
   })
-  assert.equal(await retentionOf(namespace, pod), '1h')
+  assert.equal(await retentionOf(namespace, pod), retention)
 }
 
 async function retentionOf(namespace, pod) {

@@ -1,0 +1,1 @@
+export function buildLastRelease(parent: string): string

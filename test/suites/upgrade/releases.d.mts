@@ -1,1 +1,0 @@
-export function buildRelease(version: string, checkouts: string): string
