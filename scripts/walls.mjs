@@ -53,6 +53,9 @@ const floorOf = (path) => FLOORS.indexOf(path.split(sep)[0])
 const isPure = (floor) => floor >= 0 && floor < PURE.length
 /** Neither protocol knows the other. */
 const protocolOf = (path) => /^consensus.(raft|pbft)\W/.exec(path)?.[1]
+/** The cores and the replica behave the same whichever features a cluster has enabled. */
+const ignoresFeatures = (path) => /^(consensus.(raft|pbft|contract)|replica)\W/.test(path)
+const FEATURES = join('consensus', 'features.ts')
 
 function layerOf(path) {
   const [floor, folder] = path.split(sep)
@@ -101,6 +104,8 @@ for (const file of readdirSync(root, { recursive: true }).filter((one) => one.en
       problems.push(`src/${file}: imports ${path}, which is in a higher layer of tables`)
     else if (protocolOf(file) && protocolOf(path) && protocolOf(file) !== protocolOf(path))
       problems.push(`src/${file}: imports ${path} of the other protocol`)
+    else if (path === FEATURES && ignoresFeatures(file))
+      problems.push(`src/${file}: the cores and the replica may not import ${path}`)
   }
 }
 

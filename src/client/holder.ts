@@ -3,7 +3,7 @@
  * process that holds the directory, and tells other local processes how to reach its node.
  *
  * Its lines are the process id, the host, an Offer as JSON or nothing, and a Claim as JSON.
- * Releases up to 0.4.0 have the first two, and those up to 0.6.0 the first three.
+ * Older files have only the first two or three.
  */
 import { readFileSync, statSync } from 'node:fs'
 import { hostname } from 'node:os'
@@ -35,7 +35,7 @@ export interface SharingInfo {
   readonly joining?: string | undefined
   /** Set if the holder is a CLI command, which releases the directory when RECALL_FILE appears. */
   readonly isBorrowed?: true | undefined
-  /** The lock holder's format of read batches (node/shared/batch-codec.ts). Absent in 0.5.0. */
+  /** The lock holder's format of read batches (node/shared/batch-codec.ts). */
   readonly batchFormat?: number | undefined
   /** A digest of each option of the node. */
   readonly options?: Readonly<Record<string, string>> | undefined

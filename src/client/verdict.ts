@@ -35,8 +35,8 @@ type Meaning = 'NotLeader' | 'NotServing' | 'Overloaded' | 'Rejected'
 
 /**
  * Errors that prove that a request was not executed, for servers without the NOT_EXECUTED trailer
- * (etcd 3.4 to 3.6, Quorate 0.1.0). etcd's `database space exceeded` is not among them, because
- * etcd also returns it for writes that were executed while the quota was reached.
+ * (etcd 3.4 to 3.6). etcd's `database space exceeded` is not among them, because etcd also returns
+ * it for writes that were executed while the quota was reached.
  */
 const NOT_TAKEN_UP: readonly (readonly [Meaning, RegExp])[] = [
   ['NotLeader', /^FAILED_PRECONDITION: (etcdserver: )?not leader$/],

@@ -70,7 +70,7 @@ export function readMembers(r: Reader): Member[] {
   return members
 }
 
-/** Flags of an encoded configuration. 0.1.0 knows only AUTO_LEAVE. */
+/** Flags of an encoded configuration. */
 const AUTO_LEAVE = 1
 /** Flag: the members' details follow. Set once the members have changed (`memberChanges`). */
 const HAS_DETAILS = 2
@@ -185,11 +185,7 @@ export function readTexts(r: Reader): string[] {
  */
 const ENABLES = 1
 
-/**
- * Appends the ENABLES marker if needed. Release 0.1.0 stops on trailing bytes. Without the marker
- * it would mistake a cluster command for a request to open a session, and continue without the
- * features.
- */
+/** Appends the ENABLES marker if needed. It tells a cluster command from the opening of a session. */
 export function writeEnablesMarker(w: Writer, requests: readonly Request[]): void {
   if (requests.some((request) => request.enables === true)) w.byte(ENABLES)
 }

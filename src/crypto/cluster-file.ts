@@ -19,10 +19,7 @@ import { checkPublicKey } from './strict.js'
 import { readTextFile } from './text-file.js'
 
 const CLUSTER_FILE_VERSION = 1
-/**
- * The version of a file with `authEnabled`, which has no root user. Releases up to 0.6.0 reject
- * this version, as they would otherwise ignore that field.
- */
+/** The version of a file with `authEnabled`, which has no root user. */
 const VERSION_WITHOUT_ROOT = 2
 /**
  * The maximum number of replicas (f = 33). Each sequence number costs n² messages, so the window of
@@ -67,7 +64,7 @@ export interface ClusterKeys {
   readonly allowAnonymousClients: boolean
   /** Changes of the replicas and their keys, oldest first. `replicas` are the newest. */
   readonly changes?: readonly KeyChange[]
-  /** The cluster's initial features and root user. Files from 0.5.0 or earlier have none. */
+  /** The cluster's initial features and root user. Absent in older files. */
   readonly genesis?: Genesis | undefined
   /** The `host:port` of each replica that has an endpoint in the file. */
   readonly endpoints: ReadonlyMap<string, string>

@@ -113,7 +113,7 @@ export class ClusterState {
   }
 
   addTo(hasher: Hasher): void {
-    // Omit features while there are none, so that the hash equals that of 0.1.0.
+    // Omit features while there are none, so that older states keep their hash.
     if (this.#features.size > 0) hasher.bytes(encodeFeatures(this.#features))
     if (this.#version > FIRST_VERSION) hasher.number(this.#version)
     if (this.#tally.ballots.size > 0) hasher.bytes(encodeTally(this.#tally))

@@ -435,7 +435,7 @@ export class SessionMachine {
     return encodeAnswer({ type: 'SessionOpened', session: known?.id ?? ordinal })
   }
 
-  /** Returns the user to record in the session, or null while 0.2.0 members may take part. */
+  /** Returns the user to record in the session, or null before the feature `senders`. */
   #senderOf({ auth, user }: Request): Sender {
     return auth === undefined && this.#cluster.features.has('senders') ? user : null
   }

@@ -246,7 +246,7 @@ export class Sessions {
     if (--usage.sessions === 0) this.#usages.delete(usage.client)
   }
 
-  /** Evicts the oldest sessions to free response bytes, as releases before 0.4.0 do. */
+  /** Evicts the oldest sessions to free response bytes, the rule before `userSessions`. */
   #freeOfOldest(session: Linked): void {
     while (this.#answerBytes > this.#limits.allAnswerBytesMax && this.#oldest !== session) {
       const own = this.#othersOf(session)

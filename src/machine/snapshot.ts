@@ -33,10 +33,7 @@ const MAGIC = utf8Encode('QRM1')
 const HEAD = 1
 const SESSIONS = 2
 const CHUNK = 3
-/**
- * Comes after the head if features are enabled. 0.1.0 does not know this frame and rejects the
- * snapshot.
- */
+/** Comes after the head if features are enabled. */
 const FEATURES = 4
 /** Follows FEATURES once the state machine's version has been raised. */
 const VERSION = 5

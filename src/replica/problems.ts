@@ -71,10 +71,8 @@ export function isProblemKind(kind: string): kind is ProblemKind {
 export const LARGE_STATE = 'the state machine takes over a third of the heap'
 
 /**
- * True for problems that must not fail a health check, because a healthy cluster of an earlier
- * release has them as soon as one member is upgraded. A check would also block the rolling restart
- * that enlarges the heap. The status lists them separately, because 0.5.0's `status --check` fails
- * on anything in `diagnosis`.
+ * True for problems that must not fail a health check, because a healthy cluster can have them. A
+ * check would block the rolling restart that fixes them, such as one that enlarges the heap.
  */
 export function isAdvisory({ kind, what }: Problem): boolean {
   if (kind === 'store-almost-full') return what.startsWith(LARGE_STATE)
@@ -95,13 +93,8 @@ export function bySeverity(a: Problem, b: Problem): number {
   return rank(a) - rank(b)
 }
 
-/** Returns a status's problems. The plain warnings of releases before 0.5.0 get an empty kind. */
-export function problemsIn(
-  status: Pick<StatusResponse, 'diagnosis' | 'advisories' | 'warnings'>,
-): Problem[] {
-  const empty = { kind: '', severity: 'warning', cause: '', next: '', member: '' }
-  if (status.diagnosis === undefined) return status.warnings.map((what) => ({ ...empty, what }))
-  return [...status.diagnosis.problems, ...(status.advisories?.problems ?? [])]
+export function problemsIn(status: Pick<StatusResponse, 'diagnosis' | 'advisories'>): Problem[] {
+  return [...(status.diagnosis?.problems ?? []), ...(status.advisories?.problems ?? [])]
 }
 
 export interface SharedProblem extends Problem {

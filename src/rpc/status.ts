@@ -86,18 +86,13 @@ export function timedOut(): RpcError {
 
 /**
  * Returns the error text to send to this client. A request that this server has not executed may be
- * retried elsewhere, but some clients can tell that only from the text:
- * - etcd's Go client retries a write after one specific text.
- * - Quorate 0.1.0's client, which uses grpc-js, retries it after some of etcd's texts.
+ * retried elsewhere, but etcd's Go client retries a write only after one specific text.
  */
 export function messageFor(error: RpcError, userAgent = ''): string {
   const { code, message, trailers } = error
   if (error instanceof VerbatimError) return message
   if (code !== Code.UNAVAILABLE || trailers[NOT_EXECUTED] !== 'yes') return message
-  if (isGoClient(userAgent)) return 'there is no connection available'
-  if (userAgent.includes('grpc-node-js/') && !message.startsWith('etcdserver: '))
-    return 'etcdserver: server is likely overloaded'
-  return message
+  return isGoClient(userAgent) ? 'there is no connection available' : message
 }
 
 /** The error that ends watches and other long calls at shutdown. etcd's clients fail over. */

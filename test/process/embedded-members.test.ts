@@ -242,7 +242,7 @@ it('an abandoned invitation loses its name when another member joins under it', 
   await client.transferLeadership('n2', { timeoutMs: 30_000 })
 })
 
-it('an invitation records no name while the cluster can return to 0.7.0', async () => {
+it('an invitation records the name also in a cluster that an older release formed', async () => {
   const { start, address, root } = await embedded(1)
   await (await start('n1')).close()
   const file = join(root, 'n1/node.json')
@@ -251,5 +251,6 @@ it('an invitation records no name while the cluster can return to 0.7.0', async 
   writeFileSync(file, JSON.stringify({ ...identity, formedBy: '0.7.0' }))
   const n1 = await start('n1')
   await n1.members.add('n2', address('n2'))
-  await expect(n1.members.remove('n2')).rejects.toMatchObject(refusal('n2 is not a member'))
+  await n1.members.remove('n2')
+  expect(await n1.members.list()).toMatchObject([{ name: 'n1' }])
 })

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import type { LocalCluster } from '../../src/cli/local/cluster.js'
 import { EtcdClient } from '../../src/client/index.js'
-import { FEATURES, releaseOf, SUPPORTED_FEATURES } from '../../src/consensus/features.js'
+import { BASELINE, FEATURES, releaseOf, SUPPORTED_FEATURES } from '../../src/consensus/features.js'
 import { quorate, testCluster } from './support/cluster.js'
 
 const NEWEST = releaseOf(SUPPORTED_FEATURES)
@@ -42,25 +42,24 @@ describe.each([
   it('a new cluster enables every feature, and offers no way back before', async () => {
     const cluster = await testCluster(options)
     onTestFinished(() => cluster.close())
-    expect(await upgrade(cluster, 'status')).toContain(`formed by ${NEWEST}`)
+    expect(await upgrade(cluster, 'status')).toContain(`release before ${NEWEST}`)
     await load(cluster)
     await untilAllEnabled(cluster)
   })
 
-  it('an upgraded cluster enables no new feature before the upgrade is finished', async () => {
+  it('an upgraded cluster enables the baseline without `upgrade finish`', async () => {
     const cluster = await testCluster(options)
     onTestFinished(() => cluster.close())
     for (const node of cluster.nodes) {
       await node.stop('SIGTERM')
-      // As 0.3.0 writes it.
+      // Older files do not say which release formed the cluster.
       writeFileSync(fileOf(node), JSON.stringify({ ...identityOf(node), formedBy: undefined }))
     }
     await Promise.all(cluster.nodes.map((node) => node.restart()))
     await load(cluster)
-    expect(await upgrade(cluster, 'status')).toContain('quorate upgrade finish')
     for (const node of cluster.nodes)
-      expect(Object.values(identityOf(node).enabled)).not.toContain(NEWEST)
-    expect(await upgrade(cluster, 'finish')).toContain('is finished')
-    await untilAllEnabled(cluster)
+      await expect
+        .poll(() => Object.keys(identityOf(node).enabled), { timeout: 60_000 })
+        .toEqual([...BASELINE])
   })
 })

@@ -29,7 +29,7 @@ import { PEER_CHANNEL } from '../../src/rpc/communicator/link.js'
 import { peer } from '../../src/rpc/services.js'
 import { sharedCluster } from './support/shared.js'
 
-const shared = sharedCluster({ protocol: 'pbft', firstFeatures: false })
+const shared = sharedCluster({ protocol: 'pbft' })
 const HUGE = 2 ** 53 - 1
 
 async function directoryOf(cluster: LocalCluster, name: string) {
@@ -124,7 +124,6 @@ async function say(cluster: LocalCluster, { from, to, start, met, seals, isProve
 
 it('a forged start number, sent by a stranger or by a replica, is rejected, not stored, and stops no node', async () => {
   const { cluster } = shared
-  // Nothing is written yet. Afterwards a Hello without proof is refused before its signature is read.
   const startOf = async (id: string): Promise<StartupRecord> => {
     const { uid } = await directoryOf(cluster, id)
     return { id, uid, number: HUGE, incarnation: 1 }
@@ -134,13 +133,13 @@ it('a forged start number, sent by a stranger or by a replica, is rejected, not 
   const itsOwn = await cluster.until('n1 having met n4', () => metBy(cluster, 'n1', 'n4'))
   const liars = sealsOf(cluster, 'n4')
   const words: [Omit<Word, 'to'>, RefusalCode | undefined][] = [
-    [{ from: 'n4', start: n4, met: [n1], seals: NO_SEALS }, RefusalCode.SIGNATURE],
-    [{ from: 'n2', start: n2, met: [n1], seals: NO_SEALS }, RefusalCode.SIGNATURE],
-    [{ from: 'n2', start: n2, met: [n1], seals: liars }, RefusalCode.SIGNATURE],
+    [{ from: 'n4', start: n4, met: [n1], seals: NO_SEALS, isProven: true }, RefusalCode.SIGNATURE],
+    [{ from: 'n2', start: n2, met: [n1], seals: NO_SEALS, isProven: true }, RefusalCode.SIGNATURE],
+    [{ from: 'n2', start: n2, met: [n1], seals: liars, isProven: true }, RefusalCode.SIGNATURE],
     // It may sign its own start, but n1 never signed the one that it passes on.
     [{ from: 'n4', start: itsOwn, met: [n1], seals: liars, isProven: true }, undefined],
     // A replay of a recorded Hello of the real n4.
-    [{ from: 'n4', start: itsOwn, met: [], seals: liars }, RefusalCode.SIGNATURE],
+    [{ from: 'n4', start: itsOwn, met: [], seals: liars }, RefusalCode.PROOF],
   ]
   for (const [word, code] of words) {
     const reply = await say(cluster, { ...word, to: 'n1' })

@@ -8,6 +8,7 @@ export type ServedParts = Flat<ServedNode> & { readonly name: string }
 export type RaftParts = Partial<Flat<RaftNode> & { readonly name: string }>
 
 export function nodeOf(parts: Partial<ServedParts> | RaftParts): RaftNode {
+  if (!('firstFeatures' in parts)) Object.assign(parts, { firstFeatures: { hasBaseline: true } })
   const node = { replica: parts, requests: parts, members: parts, status: parts }
   return { name: parts.name, ...node } as unknown as RaftNode
 }

@@ -10,7 +10,6 @@ import type {
   Request,
   SnapshotMeta,
 } from '../../src/consensus/contract.js'
-import { type Features, NO_FEATURES } from '../../src/consensus/features.js'
 import type { NodeId, ReadId, RequestId } from '../../src/consensus/ids.js'
 import type { ChangeOutcome, EndedChange } from '../../src/consensus/member-change.js'
 import {
@@ -58,8 +57,6 @@ export class RaftNode extends CoreNode<Message, WalRecord, Raft> {
   now = 0
   /** The machine's next deadline, in agreed ms. */
   nextDeadline: number | null = null
-  /** Features that the cluster has enabled. */
-  features: Features = NO_FEATURES
   readonly applied: Entry[] = []
   readonly answers: { id: RequestId | ReadId; outcome: Outcome }[] = []
   /** Outcomes of membership changes. */
@@ -133,8 +130,8 @@ export class RaftNode extends CoreNode<Message, WalRecord, Raft> {
     if (this.#cluster.hasFixedTimeouts && state.electionTimeout > 0)
       state.electionTimeout = state.electionWait + ((3 * this.#place) % state.electionWait)
     this.now += TICK_MS
-    const { now, nextDeadline, features } = this
-    this.step({ type: 'Tick', now, nextDeadline, features, ...(disconnected && { disconnected }) })
+    const { now, nextDeadline } = this
+    this.step({ type: 'Tick', now, nextDeadline, ...(disconnected && { disconnected }) })
   }
 
   /** The host has written the snapshot that the core requested. */

@@ -1,5 +1,4 @@
 /** The commands and the trace of Raft scenarios. */
-import { SUPPORTED_FEATURES } from '../../src/consensus/features.js'
 import { addedId, type NodeId } from '../../src/consensus/ids.js'
 import type { MemberChange } from '../../src/consensus/member-change.js'
 import { DEFAULT_OPTIONS, raft } from '../../src/consensus/raft/index.js'
@@ -52,7 +51,6 @@ class RaftStage extends CoreStage<Carried, RaftNode> {
     this.cluster.onEffect = (id, effect) => this.#tell(id, effect)
     this.cluster.onChanged = (id, outcome) =>
       this.trace(`${id} answers the change of members: ${renderChange(outcome)}`)
-    for (const node of this.cluster.nodes.values()) node.features = SUPPORTED_FEATURES
   }
 
   override node(who: string | undefined): RaftNode {
@@ -105,7 +103,7 @@ class RaftStage extends CoreStage<Carried, RaftNode> {
   /** Starts an added member with an empty disk. */
   join(who: string | undefined, name: string): void {
     const id = this.idOf(name)
-    this.cluster.join(id).features = SUPPORTED_FEATURES
+    this.cluster.join(id)
     this.change(who, { type: 'Join', id, uid: `uid-${id}`, name })
   }
 

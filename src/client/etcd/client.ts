@@ -509,7 +509,7 @@ export class EtcdClient {
   /**
    * Reports a backup's outcome to a member, for its status and alerts. Omit `error` if the backup
    * was saved; set `isSource` to false if it was read from another member. Throws ClientError; etcd
-   * and releases before 0.5.0 do not support the call.
+   * does not support the call.
    */
   static async reportBackup(
     client: EtcdClient,

@@ -2,7 +2,6 @@
  * What a node announces in each handshake: its bootstrap state, its client endpoint (so that any
  * node can redirect to the leader), and the newest startup records of itself and the other members.
  */
-import { EMPTY } from '../../base/bytes.js'
 import { utf8Decode, utf8Encode } from '../../base/utf8.js'
 import { Reader, Writer } from '../../base/varint.js'
 import { SIGNATURE_BYTES } from '../authentication/suite.js'
@@ -61,10 +60,8 @@ export function decodeAnnouncement(bytes: Uint8Array): Announcement | null {
   if (count > MET_MAX) return null
   const unsealed: StartupRecord[] = []
   for (let i = 0; i < count && r.ok; i++) unsealed.push(readStart(r))
-  // Announcements of earlier releases end here, without signatures.
-  const isSealed = r.ok && r.left > 0
-  const starts = unsealed.map((one) => ({ ...one, seal: isSealed ? readSeal(r) : EMPTY }))
-  const seal = isSealed ? readSeal(r) : EMPTY
+  const starts = unsealed.map((one) => ({ ...one, seal: readSeal(r) }))
+  const seal = readSeal(r)
   if (!r.ok || state === null) return null
   const vote = r.left > 0 ? decodeVote(r.chunk()) : null
   const formation = vote === null ? state : { ...state, vote }

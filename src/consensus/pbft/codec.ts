@@ -33,7 +33,7 @@ const TAGS = {
   SnapshotProof: 23,
 } as const satisfies { [K in UnsignedMessage['type']]: number }
 
-/** The tag of a StableCheckpoint that ends an epoch. 0.1.0 does not know it. */
+/** The tag of a StableCheckpoint that ends an epoch. */
 const LAST_OF_EPOCH = 24
 
 /** Flags of a Status. */

@@ -119,8 +119,8 @@ export function writeRequests(w: Writer, requests: readonly Request[]): void {
 
 /**
  * Returns views of the bytes, or null if there are more than `max` requests or the bytes are
- * invalid. Malformed requests are accepted: a 0.6.0 log can hold such a proposal, and the vote for
- * it must be remembered. New requests are validated on admission (authentication/keyring.ts).
+ * invalid. Malformed requests are accepted: an older log can hold such a proposal, and the vote
+ * for it must be remembered. New requests are validated on admission (authentication/keyring.ts).
  */
 export function readRequests(r: Reader, max: number): Request[] | null {
   let manifest = EMPTY

@@ -126,11 +126,11 @@ export interface Status {
   readonly isOver: boolean
   /** True if the sender cannot be primary, because it lost its votes or its state has diverged. */
   readonly isUnfit: boolean
-  /** The sender's connection from the primary has closed. Releases up to 0.3.0 ignore it. */
+  /** The sender's connection from the primary has closed. */
   readonly hasLostPrimary?: true
-  /** The sender has its next batch, or asks another replica. Ignored up to release 0.6.0. */
+  /** The sender has its next batch, or asks another replica. */
   readonly wantsNoBatches?: true
-  /** The sender has reached a membership change (change-barrier.ts). Releases up to 0.6.0 ignore it. */
+  /** The sender has reached a membership change (change-barrier.ts). */
   readonly hasArrived?: true
 }
 

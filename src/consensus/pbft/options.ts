@@ -89,7 +89,7 @@ export interface Options {
   readonly sessionsMax: number
   /** How far a proposal's timestamp may be ahead of this replica's clock (ms). */
   readonly clockBoundMs: number
-  /** How far a timestamp may be behind the local clock (ms). Absent in recordings up to 0.5.0. */
+  /** How far a timestamp may be behind the local clock (ms). Absent in older recordings. */
   readonly lateBoundMs?: number
   /** Minimum interval between two empty batches that only advance the agreed time. */
   readonly timedBatchMsMin: number
@@ -104,7 +104,7 @@ export interface Options {
   /**
    * Maximum number and bytes of the batches that are kept below a snapshot, for replicas that are
    * behind. At most half of `snapshotIndices` are kept, and five times as many while a peer catches
-   * up. Absent in recordings up to 0.6.0.
+   * up. Absent in older recordings.
    */
   readonly keepIndices?: number
   readonly keepBytes?: number

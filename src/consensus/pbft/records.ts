@@ -109,7 +109,7 @@ const TAGS = {
   SnapshotLost: 14,
 } as const satisfies { [K in WalRecord['type']]: number }
 
-/** Tags of a Stable that ends an epoch, and of a State in a later epoch. 0.1.0 cannot read them. */
+/** Tags of a Stable that ends an epoch, and of a State in a later epoch. */
 const LAST_OF_EPOCH = 15
 const STATE_WITH_EPOCHS = 16
 

@@ -26,7 +26,7 @@ const TICK_MS_MAX = 2 * LATE_MS_MAX
 export interface ClockState {
   /** This replica's wall clock (ms). */
   now: number
-  /** The wall-clock duration of the last RECENT_TICKS ticks. Absent in recordings up to 0.5.0. */
+  /** The wall-clock duration of the last RECENT_TICKS ticks. Absent in older recordings. */
   recentTicksMs?: number
   nextDeadline: number | null
   /** The time that a proposal takes to arrive. Absent or 0: the links are fast. */

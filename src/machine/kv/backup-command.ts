@@ -31,7 +31,7 @@ export function runBackup(
   { index, principal, features }: ApplyContext,
   ordered: ((order: BackupRequest) => void) | null,
 ): Uint8Array {
-  // Return the same error as a 0.5.0 replica: sessions store results, so replicas must agree.
+  // Keep this error, because sessions store results and older logs must replay unchanged.
   if (principal === undefined || features?.has('confirmedBackups') !== true)
     return encodeError(KV_ERRORS.unknownCommand)
   const isPermitted = caller?.type === 'User' && auth.actsAs(caller.name, BACKUP_ROLE)

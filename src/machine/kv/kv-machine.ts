@@ -580,12 +580,12 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
   }
 }
 
-/** Whether every member can decode the command, given the enabled features. */
+/** Whether the enabled features include the command. */
 function isReadable(bytes: Uint8Array, features: Features | undefined): boolean {
   return (bytes[0] ?? 0) <= CommandTag.CHANGES || features?.has('users') === true
 }
 
-/** Returns 0.1.0's error for an unknown command, since a member may still run that release. */
+/** Returns the error of a command that is not enabled. Older logs must replay with the same one. */
 function unknownTo(bytes: Uint8Array): KvError {
   return bytes.length > COMMAND_BYTES_MAX ? KV_ERRORS.requestTooLarge : KV_ERRORS.unknownCommand
 }

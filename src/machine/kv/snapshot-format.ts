@@ -11,7 +11,7 @@ export const CHUNK = {
   LEASES: 4,
   ALARMS: 5,
   END: 6,
-  /** Written only if users or roles ever existed. 0.1.0 rejects a snapshot with this chunk. */
+  /** Written only if users or roles ever existed. */
   USERS: 7,
   /** In a checkpoint, the tree roots and the page table replace BASE and EVENTS. */
   TREES: 8,

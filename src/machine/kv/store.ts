@@ -179,7 +179,7 @@ export class Store {
       .number(leases.size)
       .pair(alarms.sum.a, alarms.sum.b)
       .number(alarms.size)
-    // Omit the auth state if users never existed, so that the hash equals that of 0.1.0.
+    // Omit the auth state if users never existed, so that older states keep their hash.
     if (!auth.untouched) hasher.pair(auth.sum.a, auth.sum.b)
     return hasher.finish().hex()
   }

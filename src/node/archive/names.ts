@@ -89,8 +89,7 @@ export function branchName(branch: Branch): string {
   const back = parent?.restored ? `-${parent.restored.sequence}-${parent.restored.revision}` : ''
   const follows = parent === null ? root : `${parent.id}-${parent.sequence}-${parent.index}${back}`
   const begins = `${timeName(time)}_${id}_${isWhole ? 'whole' : 'changes'}_${since}-${sinceRevision}`
-  // Encode `isRecorded` as 8 more hex digits after the members. Version 0.5.0 parses them as an
-  // additional member, which matches no real member.
+  // Encode `isRecorded` as 8 more hex digits after the members. Older names have none.
   const mark = branch.isRecorded ? id.slice(0, 8) : ''
   return `${BRANCHES}/v${FORMAT}_${begins}_${follows}_${members.join('')}${mark}`
 }

@@ -32,7 +32,7 @@ export class ReplayCheck {
   readonly #node: Node
   readonly #machine: DefinedParts
   readonly #file: string
-  /** Names the history, because 0.8.0 leaves the file in place when it replaces the log. */
+  /** Names the history, because an older directory may have kept the file of a replaced log. */
   readonly #owner: string
   /** The record of the previous run, until the replay has reached it. */
   #expected: StateRecord | null

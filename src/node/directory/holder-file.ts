@@ -27,7 +27,7 @@ import { ignoreIfMissing, renameSync, unlinkIfExists } from '../host/file-names.
 import { readIfExists } from '../host/small-file.js'
 import { PROBED_FILE, TAKEOVER_FILE } from './files.js'
 
-/** How often the lock holder checks its `lock` file, as embedded 0.5.0 and 0.6.0 nodes do. */
+/** How often the lock holder checks its `lock` file. */
 export const REFRESH_INTERVAL_MS = 500
 const PROBE_TIMEOUT_MS = 4 * REFRESH_INTERVAL_MS
 const PROBE_INTERVAL_MS = 50
@@ -144,7 +144,7 @@ export class HolderFile {
    */
   #mayBeAlive({ host, claim, offer }: HolderRecord): boolean {
     const { directory, bootId } = this.#claim
-    // A holder from before 0.7.0 responds to a probe only if it offers to share the directory.
+    // An older file has no claim. Its holder responds to a probe only if it shares the directory.
     if (claim === null) return offer !== null && offer.directory !== directory
     const isSameMachine = host === hostname() || (bootId !== '' && claim.bootId === bootId)
     return !isSameMachine || claim.directory !== directory

@@ -204,8 +204,8 @@ export class CopyDetector {
   }
 
   /**
-   * Handles a peer that knows a `later` startup record, from a copy of this directory. Releases up
-   * to 0.4.0 store the record of any caller, and a faulty replica can relay a record. If the peer
+   * Handles a peer that knows a `later` startup record, from a copy of this directory. An older
+   * file may hold the record of any caller, and a faulty replica can relay a record. If the peer
    * has stayed connected since it accepted this process, it has sent nothing to the copy. This node
    * then raises its own startup number above the copy's, and returns true.
    */
@@ -226,8 +226,8 @@ export class CopyDetector {
   /**
    * Detects a replayed handshake, since a process that has proved its identity once always does so.
    * Without this check:
-   * 1. A member proves its identity only to peers that support it, as older releases do not.
-   * 2. An attacker replays one of its handshakes without a proof, posing as an older release.
+   * 1. Peer authentication is optional, and a member proves its identity.
+   * 2. An attacker replays one of its handshakes without a proof.
    * 3. The node disconnects the real member.
    */
   #isReplayed(start: StartupRecord, isProven: boolean): boolean {

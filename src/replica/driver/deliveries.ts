@@ -18,7 +18,7 @@ const PROBES_PER_TIMEOUT = 10
 
 /**
  * The status of a sent message. `lost`: a message that the same probe covers was lost, perhaps this
- * one. `unknown`: the peer is not connected, or runs release 0.6.0 or earlier.
+ * one. `unknown`: the peer is not connected.
  */
 export type DeliveryStatus = 'in-flight' | 'delivered' | 'lost' | 'unknown'
 

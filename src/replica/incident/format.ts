@@ -14,7 +14,7 @@ import type { Index, NodeId } from '../../consensus/ids.js'
 
 /** Increase this whenever an encoding in this folder changes. */
 export const FORMAT = 2
-/** The recording format of 0.3.0. It is still readable, but lacks loop delays and long applies. */
+/** The oldest recording format. It is still readable, but lacks loop delays and long applies. */
 export const FIRST_FORMAT = 1
 export const EXTENSION = '.incident'
 /** Times in blocks are tenths of a millisecond on the node's monotonic clock. */

@@ -61,7 +61,7 @@ export class NodeHistory {
     )
     this.observed = onceEach(tracks)
     const slowMs = SLOW_SHARE * (tracks[0]?.survey.recording.header.electionTimeoutMs ?? 0)
-    // Recordings of 0.3.0 have no delay records, so use the pauses between inputs instead.
+    // The oldest recordings have no delay records, so use the pauses between inputs instead.
     const pauses = all(({ recording, covered, running }) =>
       recording.header.format === FIRST_FORMAT ? gapsIn(covered, running.spans, 0) : [],
     )

@@ -141,7 +141,7 @@ export class Communicator implements CommunicatorPort {
   }
 
   returnsProbes(to: NodeId): boolean {
-    return this.#links.get(to)?.returnsProbes === true
+    return this.connected(to)
   }
 
   arriving(): ReturnType<IncomingStreams['arriving']> {

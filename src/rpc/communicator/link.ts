@@ -56,7 +56,6 @@ interface Connection extends OutgoingHandshake {
   /** When the stream was opened (ms). */
   upAt: number
   peerUid: string
-  returnsProbes: boolean
   /** True while a frame is being written to the socket. */
   writing: boolean
   /** The deadline of an outstanding Hello. */
@@ -100,10 +99,6 @@ export class PeerLink {
 
   get connected(): boolean {
     return this.#connection?.up === true
-  }
-
-  get returnsProbes(): boolean {
-    return this.#connection?.returnsProbes === true
   }
 
   /**
@@ -225,7 +220,6 @@ export class PeerLink {
       up: false,
       upAt: 0,
       peerUid: '',
-      returnsProbes: false,
       writing: false,
       timer: undefined,
     }
@@ -274,7 +268,6 @@ export class PeerLink {
       connection.up = true
       connection.upAt = performance.now()
       connection.peerUid = reply.uid
-      connection.returnsProbes = reply.returnsProbes === true
       counters.connects++
       const reached = this.#sockets.find(({ isClosed }) => !isClosed)?.reached ?? null
       this.machine = reached && new MachineProbe(this.#host, reached)

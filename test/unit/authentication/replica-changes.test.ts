@@ -2,8 +2,6 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { EMPTY, toHex } from '../../../src/base/bytes.js'
 import { SILENT } from '../../../src/base/log.js'
-import type { EndpointStatus } from '../../../src/cli/cluster-view.js'
-import { isNewKeyReported } from '../../../src/cli/commands/member-key.js'
 import { replyKeyring } from '../../../src/client/pbft/connect-cluster.js'
 import { Keyring } from '../../../src/consensus/authentication/keyring.js'
 import { ReplicaKeys } from '../../../src/consensus/authentication/replica-keys.js'
@@ -176,10 +174,6 @@ describe('a replica in a handshake', () => {
     expect(keys.epoch).toBe(epoch)
   })
 
-  it('shows earlier releases the signed changes', () => {
-    expect(shownWith(1, 3, 4).keyChanges).toEqual([encodeKeyChange(NEW_KEY)])
-  })
-
   it('learns more epochs than fit into one answer', { tags: 'slow' }, () => {
     const by = [1, 2, 3, 4]
     const changes = Array.from({ length: 40 }, (_, at) => {
@@ -210,17 +204,6 @@ describe('a replica in a handshake', () => {
     keys.follow([ADD])
     expect(epochs.advice).toBeNull()
   })
-})
-
-it.each([
-  ['f+1 replicas of 0.2.0', ['n1', 'n3'], [], true],
-  ['one that reports a smaller cluster', ['n1'], [], false],
-  ['one twice, and a stranger', ['n1', 'n1', 'n9'], [], false],
-  ['replicas that could show a proof', ['n1', 'n3'], ['replicaChanges'], false],
-])('member replace, when a key is reported by %s', (_, names, readable, isMade) => {
-  const said = { upgrade: { readable }, pbft: { replicaKeys: [named('n2', signerOf(9))] } }
-  const seen = names.map((name) => ({ status: { name, ...said } }) as EndpointStatus)
-  expect(isNewKeyReported(seen, FIRST, NEW_KEY)).toBe(isMade)
 })
 
 describe('a cluster file', () => {

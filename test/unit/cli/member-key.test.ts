@@ -3,9 +3,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { toHex } from '../../../src/base/bytes.js'
-import type { StatusResult } from '../../../src/cli/cluster-view.js'
 import { unknownOutcomeError } from '../../../src/cli/commands/await-change.js'
-import { checkReleases, replicasAt } from '../../../src/cli/commands/member-key.js'
+import { replicasAt } from '../../../src/cli/commands/member-key.js'
 import { ClientError } from '../../../src/client/errors.js'
 import { encodeClusterFile } from '../../../src/crypto/cluster-file.js'
 import { StatusResponse } from '../../../src/gen/quorate/v1/quorate.js'
@@ -20,19 +19,6 @@ it('a replica without its state does not count for the next change of a key', ()
   const seen = [at('n1', 0), at('n2', 40), at('n3', 41)]
   expect(replicasAt(seen, 40)).toEqual(['n2', 'n3'])
   expect(replicasAt(seen, null)).toEqual([])
-})
-
-it('no replica is added or removed while another one runs an earlier release', () => {
-  const reading = (name: string, readable: string[]) => {
-    const upgrade = { reads: '0.3.0', writes: '0.2.0', finished: false, readable }
-    return {
-      endpoint: name,
-      status: { ...StatusResponse.decode(new Uint8Array(0)), name, upgrade },
-    }
-  }
-  const seen = [reading('n1', ['replicaChanges']), reading('n2', ['senders'])] as StatusResult[]
-  expect(() => checkReleases(seen, 'n5')).toThrow('an earlier release runs on n2:')
-  expect(() => checkReleases(seen, 'n2')).not.toThrow()
 })
 
 it('a change of a key whose outcome is unknown exits with 4, and says to repeat the command', () => {

@@ -4,6 +4,7 @@ import { collectProblems } from '../../../src/cli/format/problems.js'
 import { statusJson, statusTable } from '../../../src/cli/format/status.js'
 import { epochLines, suspicionLines } from '../../../src/cli/format/status-pbft.js'
 import { PbftStatus, StatusResponse, Suspicion } from '../../../src/gen/quorate/v1/quorate.js'
+import { problem } from '../../../src/replica/problems.js'
 
 const SUSPICION = {
   ...Suspicion.decode(new Uint8Array(0)),
@@ -42,7 +43,9 @@ function column(seen: readonly StatusResult[], name: string): (string | undefine
 
 describe('status of a cluster that runs PBFT', () => {
   it('begins with the warnings of each node', () => {
-    const seen = [node('n1', { warnings: ['one', 'two'] }), node('n2', {})]
+    const warnings = ['one', 'two']
+    const problems = warnings.map((what) => problem('store-almost-full', { what, next: '' }))
+    const seen = [node('n1', { warnings, diagnosis: { problems } }), node('n2', {})]
     expect(collectProblems(seen)).toMatchObject([
       { what: 'one', seenBy: ['n1'] },
       { what: 'two', seenBy: ['n1'] },

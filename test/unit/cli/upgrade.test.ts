@@ -5,14 +5,9 @@ import { PeerStatus, StatusResponse, UpgradeStatus } from '../../../src/gen/quor
 
 const EMPTY = new Uint8Array(0)
 
-/** `reads` null: a node of 0.1.0, which does not report that. */
-function node(
-  name: string,
-  reads: string | null,
-  peers: Record<string, string> = {},
-): StatusResult {
-  const status = { ...StatusResponse.decode(EMPTY), name, version: reads ?? '0.1.0' }
-  const upgrade = { ...UpgradeStatus.decode(EMPTY), writes: '0.1.0', reads: reads ?? '' }
+function node(name: string, reads: string, peers: Record<string, string> = {}): StatusResult {
+  const status = { ...StatusResponse.decode(EMPTY), name, version: reads }
+  const upgrade = { ...UpgradeStatus.decode(EMPTY), writes: '0.1.0', reads }
   const heard = Object.entries(peers).map(([peer, of]) => ({
     ...PeerStatus.decode(EMPTY),
     name: peer,
@@ -20,13 +15,12 @@ function node(
   }))
   return {
     endpoint: `${name}:1`,
-    status: { ...status, peers: heard, upgrade: reads === null ? undefined : upgrade },
+    status: { ...status, peers: heard, upgrade },
   }
 }
 
 it.each<[string, StatusResult[], string[]]>([
   ['all members read the same', [node('n1', '0.10.0'), node('n2', '0.10.0')], []],
-  ['one runs 0.1.0', [node('n1', '0.2.0'), node('n2', null)], ['n2 runs an earlier release']],
   [
     'one is older by a number of two digits',
     [node('n1', '0.9.0'), node('n2', '0.10.0')],
@@ -34,7 +28,7 @@ it.each<[string, StatusResult[], string[]]>([
   ],
   [
     'one is known only from its peer, and one is unknown',
-    [node('n1', '0.2.0', { n2: '0.2.0', n3: '' })],
+    [node('n1', '0.8.0', { n2: '0.8.0', n3: '' })],
     ['n3 has not reported its release'],
   ],
 ])('an upgrade waits for members that cannot read the newest release: %s', (_, seen, waits) => {
@@ -43,12 +37,12 @@ it.each<[string, StatusResult[], string[]]>([
 })
 
 it.each([
-  ['0.3.0', 'The upgrade to 0.3.0 is finished.'],
-  ['0.3.1', 'There is nothing left to finish: 0.3.1 has the formats of 0.3.0.'],
+  ['0.8.0', 'The upgrade to 0.8.0 is finished.'],
+  ['0.9.0', 'There is nothing left to finish: 0.9.0 has the formats of 0.8.0.'],
 ])('a finished upgrade names the release that runs: %s', (version, text) => {
-  const members = [{ name: 'n1', version, reads: '0.3.0' }]
-  const upgrade = { members, writes: '0.3.0', newest: '0.3.0', finished: true, features: [] }
-  expect(summary(upgrade)).toBe(`${text} Members of a release before 0.3.0 are refused.`)
+  const members = [{ name: 'n1', version, reads: '0.8.0' }]
+  const upgrade = { members, writes: '0.8.0', newest: '0.8.0', finished: true, features: [] }
+  expect(summary(upgrade)).toBe(`${text} Members of a release before 0.8.0 are refused.`)
 })
 
 it('does not take the release of its formats for the one that formed a new cluster', () => {
@@ -62,19 +56,25 @@ it('reports nothing if the cluster does not answer', () => {
 })
 
 it('names a member that was added by its name, not its id', () => {
-  const added = node('6@2', '0.2.0')
+  const added = node('6@2', '0.8.0')
   if (!('status' in added)) throw new Error('it answers')
-  const seen = [node('n1', '0.2.0'), { ...added, status: { ...added.status, label: 'n2' } }]
+  const seen = [node('n1', '0.8.0'), { ...added, status: { ...added.status, label: 'n2' } }]
   expect(upgradeOf(seen)?.members.map(({ name }) => name)).toEqual(['n1', 'n2'])
 })
 
 it.each([
-  ['0.4.0', '0.1.0', /^The cluster was formed by 0.4.0 .* Once it is in use.* before 0.4.0.$/],
-  ['0.4.0', '0.4.0', /needs no upgrade. Members of a release before 0.4.0 are refused.$/],
-  ['0.3.0', '0.1.0', /^Once it is in use.* before 0.3.0.* upgrade finish$/],
-  ['0.3.0', '0.3.0', /^Members of a release before 0.3.0 are refused.* upgrade finish$/],
+  ['0.10.0', '0.1.0', /^The cluster was formed by 0.10.0 .* Once it is in use.* before 0.10.0.$/],
+  ['0.10.0', '0.10.0', /needs no upgrade. Members of a release before 0.10.0 are refused.$/],
+  ['0.8.0', '0.1.0', /^Once it is in use.* before 0.8.0.* upgrade finish$/],
+  ['0.8.0', '0.8.0', /^Members of a release before 0.8.0 are refused.* upgrade finish$/],
 ])('a cluster formed by %s that writes %s offers no way further back', (formedBy, writes, text) => {
-  const upgrade = { formedBy, writes, reads: '0.4.0', readable: [], finished: writes === '0.4.0' }
-  const status = { ...StatusResponse.decode(EMPTY), name: 'n1', version: '0.4.0', upgrade }
-  expect(summary(upgradeOf([node('n2', '0.4.0'), { endpoint: 'n1:1', status }])!)).toMatch(text)
+  const upgrade = { formedBy, writes, reads: '0.10.0', readable: [], finished: writes === '0.10.0' }
+  const status = { ...StatusResponse.decode(EMPTY), name: 'n1', version: '0.10.0', upgrade }
+  expect(summary(upgradeOf([node('n2', '0.10.0'), { endpoint: 'n1:1', status }])!)).toMatch(text)
+})
+
+it('a cluster without the baseline says under which rules it runs', () => {
+  const members = [{ name: 'n1', version: '0.10.0', reads: '0.8.0' }]
+  const upgrade = { members, writes: '0.5.0', newest: '0.8.0', finished: false, features: [] }
+  expect(summary(upgrade)).toMatch(/^The cluster still runs under the rules of 0.5.0.* finish$/)
 })

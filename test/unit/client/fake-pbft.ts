@@ -8,7 +8,7 @@ import { Keyring } from '../../../src/consensus/authentication/keyring.js'
 import type { SigningIdentity } from '../../../src/consensus/authentication/sealed.js'
 import type { Signer } from '../../../src/consensus/authentication/suite.js'
 import type { Request } from '../../../src/consensus/contract.js'
-import { NO_FEATURES } from '../../../src/consensus/features.js'
+import { BASELINE } from '../../../src/consensus/features.js'
 import { encodeKeyChange, type KeyChange } from '../../../src/consensus/key-change.js'
 import { nodeSuite } from '../../../src/crypto/node.js'
 import type { StatusResponse } from '../../../src/gen/quorate/v1/quorate.js'
@@ -99,7 +99,7 @@ export class FakeReplica implements ServedParts {
   readonly signer: Signer
   readonly commandTimeoutMs = 5_000
   readonly commandBytesMax = 1024 * 1024
-  readonly machine = new SessionMachine(new KvMachine())
+  readonly machine = new SessionMachine(new KvMachine(), undefined, BASELINE)
   readonly asked: Request[] = []
   lie: Lie = 'none'
   speaksAs: string | null = null
@@ -214,7 +214,7 @@ export class FakeReplica implements ServedParts {
     this.#cluster.order(request)
   }
 
-  readonly features = NO_FEATURES
+  readonly features = BASELINE
 
   diagnose() {
     return { name: this.name, problems: [] }

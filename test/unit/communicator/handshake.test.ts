@@ -1,5 +1,11 @@
 import { expect, it } from 'vitest'
-import { NO_FEATURES, SUPPORTED_FEATURES } from '../../../src/consensus/features.js'
+import { VERSION } from '../../../src/base/version.js'
+import {
+  BASELINE,
+  type Features,
+  featuresUpTo,
+  NO_FEATURES,
+} from '../../../src/consensus/features.js'
 import { RefusalCode } from '../../../src/gen/quorate/peer/v1/peer.js'
 import {
   judgeReply,
@@ -83,19 +89,32 @@ it('a welcomed peer learns the uid, and a welcome without one is ignored', () =>
   expect(judgeReply(callersMembers, hello, { ...reply, uid: '' }).type).toBe('refused')
 })
 
-it('a member of 0.1.0 is welcome until a feature is enabled, and then learns which release it needs', () => {
-  const upgraded = { ...members, features: () => SUPPORTED_FEATURES }
-  const hello = makeHello(identity('n2'), 'n1', () => EMPTY)
-  const old = { ...hello, features: [] }
-  expect(refusalOf(identity('n1'), members, old)).toBeNull()
-  expect(refusalOf(identity('n1'), upgraded, hello)).toBeNull()
-  expect(refusalOf(identity('n1'), upgraded, old)).toEqual({
+it.each(['0.1.0', '0.2.0', '0.7.0'])('rejects a member of %s with the upgrade step', (release) => {
+  const features = [...featuresUpTo(release)]
+  const refusal = {
     code: RefusalCode.VERSION,
-    text: 'this cluster was upgraded to Quorate 0.8.0: start 0.8.0 or later on n2',
-  })
+    text: expect.stringMatching(/too old .* 0\.9\.0 and run `quorate upgrade finish`.* stop all/),
+  }
+  const hello = makeHello(identity('n2'), 'n1', () => EMPTY)
+  expect(refusalOf(identity('n1'), members, { ...hello, features })).toEqual(refusal)
+  const reply = { ...makeReply(identity('n1'), hello, () => BOOTSTRAP, null), features }
+  expect(judgeReply(callersMembers, hello, reply)).toEqual({ type: 'refused', refusal })
+})
+
+it('welcomes a member that reads the baseline and names no release', () => {
+  const hello = makeHello(identity('n2'), 'n1', () => EMPTY)
   const reply = makeReply(identity('n1'), hello, () => BOOTSTRAP, null)
-  const callers = { ...callersMembers, features: () => SUPPORTED_FEATURES }
-  expect(judgeReply(callers, hello, reply).type).toBe('welcome')
-  const refused = judgeReply(callers, hello, { ...reply, features: ['of-a-later-release'] })
-  expect(refused).toMatchObject({ type: 'refused', refusal: { code: RefusalCode.VERSION } })
+  expect([hello.release, reply.release]).toEqual([VERSION, VERSION])
+  const ofBaseline = { features: [...BASELINE], release: undefined }
+  expect(refusalOf(identity('n1'), members, { ...hello, ...ofBaseline })).toBeNull()
+  expect(judgeReply(callersMembers, hello, { ...reply, ...ofBaseline }).type).toBe('welcome')
+})
+
+it('rejects a member that cannot read an enabled feature', () => {
+  const upgraded = { ...members, features: () => new Set([...BASELINE, 'later']) as Features }
+  const hello = makeHello(identity('n2'), 'n1', () => EMPTY)
+  expect(refusalOf(identity('n1'), upgraded, hello)).toMatchObject({
+    code: RefusalCode.VERSION,
+    text: expect.stringContaining('this cluster was upgraded to Quorate'),
+  })
 })

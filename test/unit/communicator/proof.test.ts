@@ -32,7 +32,7 @@ const secret = Buffer.from('what only members know')
 const proof = (isRequired = true, of = secret): MemberProof => ({
   hashing,
   secretWith: () => of,
-  isRequired: () => isRequired,
+  isRequired,
 })
 const required = { proof: proof() }
 const optional = { proof: proof(false) }

@@ -1,6 +1,5 @@
 /** The size limit of the log while a snapshot is written, and the requests that wait for it. */
 import { describe, expect, it } from 'vitest'
-import { NO_FEATURES, SUPPORTED_FEATURES } from '../../../src/consensus/features.js'
 import type { Raft } from '../../../src/consensus/raft/index.js'
 import {
   accept,
@@ -93,23 +92,20 @@ describe('while a snapshot is written', () => {
 })
 
 it.each([
-  { bytes: 50, laterMs: 60_000, features: SUPPORTED_FEATURES, isTaken: false },
-  { bytes: 1_500, laterMs: 20, features: SUPPORTED_FEATURES, isTaken: false },
-  { bytes: 1_500, laterMs: 60_000, features: SUPPORTED_FEATURES, isTaken: true },
-  { bytes: 1_500, laterMs: 60_000, features: NO_FEATURES, isTaken: false },
-  { bytes: 5_000, laterMs: 20, features: SUPPORTED_FEATURES, isTaken: true },
-  { bytes: 5_000, laterMs: 20, features: NO_FEATURES, isTaken: false },
+  { bytes: 50, laterMs: 60_000, isTaken: false },
+  { bytes: 1_500, laterMs: 20, isTaken: false },
+  { bytes: 1_500, laterMs: 60_000, isTaken: true },
+  { bytes: 5_000, laterMs: 20, isTaken: true },
 ])('an early checkpoint after $bytes bytes and $laterMs ms: $isTaken', (row) => {
   const checkpoints = { bytes: 5_000, oldBytes: 1_500, oldMs: 30_000 }
   const core = coreOf({ members: ['n1'], options: { snapshotBytes: LIMIT, checkpoints } })
   toLeader(core)
   persist(core)
-  const { features } = row
-  step(core, { type: 'Tick', now: 0, nextDeadline: null, features })
+  step(core, { type: 'Tick', now: 0, nextDeadline: null })
   propose(core, 1, row.bytes)
   persist(core)
   for (let at = 20; at <= row.laterMs; at += 20)
-    step(core, { type: 'Tick', now: at, nextDeadline: null, features })
+    step(core, { type: 'Tick', now: at, nextDeadline: null })
   expect(core.state.takingSnapshot !== null).toBe(row.isTaken)
 })
 
@@ -117,7 +113,7 @@ it('with checkpoints, small requests count for more than their memory and large 
   const checkpoints = { bytes: 1e7, oldBytes: 1e9, oldMs: 1e9 }
   const core = coreOf({ members: ['n1'], options: { snapshotBytes: 4e7, checkpoints } })
   toLeader(core)
-  step(core, { type: 'Tick', now: 0, nextDeadline: null, features: SUPPORTED_FEATURES })
+  step(core, { type: 'Tick', now: 0, nextDeadline: null })
   const counted = (bytes: number) => {
     persist(core)
     const before = core.state.appliedBytesSinceSnapshot

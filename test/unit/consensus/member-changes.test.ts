@@ -2,7 +2,6 @@
 import { describe, expect, it } from 'vitest'
 import { Reader, Writer } from '../../../src/base/varint.js'
 import { readConfiguration, writeConfiguration } from '../../../src/consensus/encoding.js'
-import { featuresUpTo, NO_FEATURES, SUPPORTED_FEATURES } from '../../../src/consensus/features.js'
 import { addedAt, type NodeId } from '../../../src/consensus/ids.js'
 import {
   type AnyChange,
@@ -20,7 +19,6 @@ const URLS = new Map(['n1', 'n2', 'n3', 'n4', ...LONG].map((id) => [id, [`http:/
 /** A cluster of `ids` with membership changes enabled, led by the first node. */
 function clusterOf(ids: readonly NodeId[], options = {}): RaftCluster {
   const c = new RaftCluster(ids, options)
-  for (const node of c.nodes.values()) node.features = SUPPORTED_FEATURES
   c.elect(ids[0] ?? '')
   pass(c, 3)
   return c
@@ -61,7 +59,7 @@ function join(c: RaftCluster, part: Parameters<typeof adding>[0] = {}): NodeId {
   const outcome = change(c, adding(part))
   if (outcome.type !== 'Changed') throw new Error(JSON.stringify(outcome))
   const { id } = outcome
-  c.join(id).features = SUPPORTED_FEATURES
+  c.join(id)
   expect(change(c, { type: 'Join', id, uid: `uid-${id}`, name: 'new' }).type).toBe('Changed')
   pass(c, 3)
   return id
@@ -310,13 +308,10 @@ describe('a change', () => {
     expect(voters(c.node('n1'))).toBe(`${id},n1,n2,n3/n1,n2,n3/`)
   })
 
-  it('is rejected by a follower, and before all members can read it', () => {
+  it('is rejected by a follower', () => {
     const c = clusterOf(['n1', 'n2', 'n3'])
     ask(c.node('n2'), adding())
     expect(c.node('n2').changes).toEqual([{ type: 'NotLeader', leader: 'n1' }])
-    c.node('n1').features = NO_FEATURES
-    c.tick('n1')
-    expect(change(c, adding())).toEqual(refused('not-enabled'))
   })
 })
 
@@ -340,16 +335,6 @@ describe('names and hosts of 253 characters', () => {
     expect(change(c, more)).toEqual(refused('too-long'))
     expect(change(c, { type: 'Remove', id: others[0] ?? '' }).type).toBe('Changed')
   })
-
-  it('wait until all members can read so long a list', () => {
-    const c = clusterOf(LONG)
-    c.node(first).features = new Set(['upgrade', 'memberChanges'])
-    c.tick(first)
-    expect(change(c, { type: 'Remove', id: first })).toEqual({
-      ...refused('not-enabled'),
-      feature: 'longMemberLists',
-    })
-  })
 })
 
 describe('a node that joins by itself', () => {
@@ -367,13 +352,10 @@ describe('a node that joins by itself', () => {
     return c
   }
 
-  it('is refused while the member of its name answers, and without the feature', () => {
+  it('is refused while the member of its name answers', () => {
     const c = clusterOf(['n1', 'n2', 'n3'])
     for (const name of ['n1', 'n3'])
       expect(change(c, admit(name))).toEqual(refused('joined-before'))
-    c.node('n1').features = featuresUpTo('0.3.0')
-    pass(c, 1)
-    expect(change(c, admit('n4'))).toEqual(refused('not-enabled'))
   })
 
   it('is dropped if the lost member comes back first', () => {
@@ -390,7 +372,7 @@ describe('a node that joins by itself', () => {
     change(c, admit('n3', 'first'))
     const id = idOf(change(c, admit('n3', 'second')))
     expect(voters(c.node('n1'))).toBe(`n1,n2,n3//${id}`)
-    c.join(id).features = SUPPORTED_FEATURES
+    c.join(id)
     pass(c, 40)
     expect(voters(c.node('n1'))).toBe(`${id},n1,n2//`)
   })

@@ -1,6 +1,5 @@
 /** A log that has lost its snapshot, and is damaged again. */
 import { expect, it } from 'vitest'
-import { SUPPORTED_FEATURES } from '../../../src/consensus/features.js'
 import { DEFAULT_OPTIONS, raft, type WalRecord } from '../../../src/consensus/raft/index.js'
 import { RaftCluster } from '../../support/raft-cluster.js'
 import {
@@ -53,10 +52,10 @@ it.each([
   expect(damaged([once])).toEqual(once)
 })
 
-it('a shape names no lost snapshot while 0.1.0 can read the log', () => {
+it('a shape names a lost snapshot also if the members have never changed', () => {
   const shape = damaged([...before(INITIAL), raft.snapshotLost()])
   expect(shape).toMatchObject({ shape: { base: { index: 5, term: 2 }, snapshot: null } })
-  expect(shape).not.toHaveProperty('shape.snapshotLost')
+  expect(shape).toHaveProperty('shape.snapshotLost', true)
 })
 
 it('a base that was no snapshot never counts as committed', () => {
@@ -75,7 +74,6 @@ it('a base that was no snapshot never counts as committed', () => {
 it('the end of a lost snapshot is still known to be committed, so a single peer can help', () => {
   const c = new RaftCluster(['n1', 'n2'], { snapshotEntries: 4, keepEntries: 0 })
   const [n1, n2] = [c.node('n1'), c.node('n2')]
-  for (const node of [n1, n2]) node.features = SUPPORTED_FEATURES
   c.elect('n1')
   const change = { type: 'Readdress', id: 'n2', peerUrls: ['http://n2:1'] } as const
   n1.step({ type: 'ChangeMembers', number: 1, change, initialUrls: new Map() })

@@ -5,7 +5,6 @@
  */
 import { describe, expect, it } from 'vitest'
 import { chance, nextInt, pick, type RandomState, seededRandom } from '../../../src/base/random.js'
-import { SUPPORTED_FEATURES } from '../../../src/consensus/features.js'
 import { hasRemoved, type MemberChange } from '../../../src/consensus/member-change.js'
 import { RaftCluster, type RaftNode } from '../../support/raft-cluster.js'
 
@@ -42,7 +41,6 @@ class Chaos {
 
   #prepare(node: RaftNode): void {
     node.autoSync = false
-    node.features = SUPPORTED_FEATURES
   }
 
   step(): void {

@@ -1,6 +1,5 @@
 /** Three recorded Raft cores on a perfect network, in time that a test advances. */
 import type { Input, Request } from '../../../src/consensus/contract.js'
-import { SUPPORTED_FEATURES } from '../../../src/consensus/features.js'
 import { DEFAULT_OPTIONS, type Message, raft } from '../../../src/consensus/raft/index.js'
 import { Delays } from '../../../src/replica/delays.js'
 import type { Reason } from '../../../src/replica/incident/format.js'
@@ -11,7 +10,6 @@ import { fileOf } from './support.js'
 
 const IDS = ['n1', 'n2', 'n3']
 const TICK_MS = 20
-/** With every feature: what a core reads only with one of them has to be recorded, too. */
 const OPTIONS = {
   ...DEFAULT_OPTIONS,
   checkpoints: { bytes: 2 ** 23, oldBytes: 2 ** 22, oldMs: 1e6 },
@@ -92,12 +90,7 @@ export class RecordedCluster {
       this.nowMs += TICK_MS
       for (const node of this.nodes) {
         if (node.life === 'up') node.delays.timerSet(this.nowMs, this.nowMs + TICK_MS)
-        this.give(node, {
-          type: 'Tick',
-          now: this.nowMs,
-          nextDeadline: null,
-          features: SUPPORTED_FEATURES,
-        })
+        this.give(node, { type: 'Tick', now: this.nowMs, nextDeadline: null })
       }
     }
   }

@@ -170,15 +170,14 @@ describe('a replica', () => {
     new Keyring({
       ...REALM,
       ...{ replicas: [1, 2, 3, 4].map(named), clients: [named(CLIENT)] },
-      ...{ allowAnonymousClients: false, acceptsVotes: () => true, ...more },
+      ...{ allowAnonymousClients: false, ...more },
     }).verifyRequest(request)
   const asClient = (n: number, request: Request) =>
     signRequests({ ...REALM, signer: signerOf(n) }, [request])[0]!
   const vote = voteOf(1, 'space', 1)
 
-  it('accepts a vote only once the cluster has enabled them', () => {
+  it('accepts the vote of a replica', () => {
     expect(accepts(vote)).toBe(true)
-    expect(accepts(vote, { acceptsVotes: () => false })).toBe(false)
   })
 
   const { enables: _, ...unmarked } = vote

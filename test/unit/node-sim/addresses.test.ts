@@ -58,7 +58,7 @@ function memberWith(stage: Stage, moves: Partial<Moves> = {}, more: State = {}) 
         },
       },
     },
-    requests: { client: { enable: async () => ({ type: 'Result' }) } },
+    requests: { firstFeatures: { hasBaseline: true } },
     communicator: {
       connected: () => state.isConnected,
       calledSince: () => (state.isCalled ? 0 : null),

@@ -59,10 +59,10 @@ function memberOf(stage: Stage, more: Given) {
     ),
     dataDir: { path: '/data', identity: { formed: given.formed, uid: UID } },
     replica: {
-      ...{ leader, leads: leader === 'n1', features: new Set(['autoJoin']) },
+      ...{ leader, leads: leader === 'n1' },
       core: given.hasCore ? { configuration } : undefined,
     },
-    requests: { client: { enable: async () => ({ type: 'Result' }) } },
+    requests: { firstFeatures: { hasBaseline: true } },
     members: {
       ...{ list, changeMembers, clusterId: 'c', isChanging: given.isChanging },
       toPeers: stage.access.way,

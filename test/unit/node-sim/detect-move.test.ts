@@ -4,11 +4,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import {
-  ExchangeResponse,
-  HelloReply,
   type LocatedProcess,
   type LocateResponse,
-  RefusalCode,
   type Relocation,
   Sighting,
 } from '../../../src/gen/quorate/peer/v1/peer.js'
@@ -32,8 +29,6 @@ import { clusterIdOfCopies } from '../../../src/node/start/copy.js'
 import { detectMove } from '../../../src/node/start/detect-move.js'
 import { DATA_DIR } from '../../../src/node-sim/cluster.js'
 import { DATA_REFUSED } from '../../../src/replica/errors.js'
-import { peer } from '../../../src/rpc/services.js'
-import { streaming } from '../../../src/rpc/types.js'
 import { Authority, writePair } from '../../support/certificates.js'
 import { at, member, type Stage, staged, urlAt } from './stage.js'
 
@@ -82,16 +77,6 @@ function answers(stage: Stage, machine: string, said: Said = {}) {
   return stage.serve(
     machine,
     locateRoute(stage.config, () => RECORDED, answer),
-  )
-}
-
-/** Serves a release before 0.5.0, which refuses each handshake. */
-function earlier(stage: Stage, machine: string, nodeId: string, code: RefusalCode) {
-  const empty = ExchangeResponse.decode(Buffer.of())
-  const hello = { ...HelloReply.decode(Buffer.of()), nodeId, refusal: { code, text: '' } }
-  return stage.serve(
-    machine,
-    streaming(peer.exchange, (stream) => stream.onMessage(() => stream.write({ ...empty, hello }))),
   )
 }
 
@@ -193,20 +178,6 @@ describe('a member whose settings name another address', { tags: ['slow'] }, () 
   )
 
   it.each([
-    ['as itself, at its former address', 'former', 'n1', RefusalCode.MEMBER, 'waits'],
-    ['as another member, at its former address', 'former', 'n4', RefusalCode.MEMBER, MOVED],
-    ['in another cluster, at its former address', 'former', 'n1', RefusalCode.CLUSTER, MOVED],
-    ['as one of its peers', 'n3', 'n3', RefusalCode.MEMBER, 'waits'],
-    ["in another cluster, at a peer's address", 'n3', 'n3', RefusalCode.CLUSTER, MOVED],
-  ])('moves or waits if an earlier release runs %s', (_, machine, nodeId, code, expected) =>
-    staged(async (stage) => {
-      await answers(stage, 'n2')
-      await earlier(stage, machine, nodeId, code)
-      expect(await (await start(stage)).outcome()).toEqual(expected)
-    }),
-  )
-
-  it.each([
     ['a member', {}, []],
     ['another cluster', { clusterId: 'd' }, 'waits'],
     ['a member that wants another one', { targetNodeId: 'n3' }, 'waits'],
@@ -239,18 +210,6 @@ describe('a member whose settings name another address', { tags: ['slow'] }, () 
     staged(async (stage) => {
       stage.cluster.network.hosts.set('n1', 'elsewhere')
       expect(await (await start(stage, { members: LISTED })).outcome()).toEqual([])
-    }))
-
-  it('waits for a peer of an earlier release, whatever answers later at another address', () =>
-    staged(async (stage) => {
-      await answers(stage, 'n2')
-      await earlier(stage, 'n3', 'n3', RefusalCode.MEMBER)
-      await stage.serve(
-        'n4',
-        streaming(peer.exchange, (stream) => stream.onMessage(() => {})),
-      )
-      const { outcome } = await start(stage, { members: [...RECORDED, member('n4')] })
-      expect(await outcome()).toBe('waits')
     }))
 
   it.each<[string, Said, boolean]>([

@@ -136,7 +136,7 @@ const FAULTS: Record<string, Fault> = {
   },
   'the largest time': { reply: { wallMs: Number.MAX_VALUE } },
   'a time that is not a number': { reply: { wallMs: Number.NaN } },
-  'malformed epoch proofs': { challenge: { keyChanges: [JUNK], epochProofs: [EMPTY, JUNK] } },
+  'malformed epoch proofs': { challenge: { epochProofs: [EMPTY, JUNK] } },
   'a long client endpoint': { announcement: () => ({ clientEndpoint: LONG }) },
   'the last possible start': {
     announcement: ({ start }) => ({ start: { ...start!, number: HUGE } }),

@@ -1,5 +1,6 @@
 /** The maintenance of PBFT replicas without client keys, in simulated time. */
 import { describe, expect, it } from 'vitest'
+import { toHex } from '../../../src/base/bytes.js'
 import { featuresUpTo, SUPPORTED_FEATURES } from '../../../src/consensus/features.js'
 import { newGenesis } from '../../../src/consensus/genesis.js'
 import { VOTED_ALARM } from '../../../src/machine/kv/alarms.js'
@@ -8,6 +9,7 @@ import type { Cluster } from '../../../src/node-sim/cluster.js'
 import { Journal } from '../../../src/node-sim/journal.js'
 import { abandonMember } from '../../../src/node-sim/operator.js'
 import { ReplicaOperator } from '../../../src/node-sim/replica-operator.js'
+import { signerOf } from '../../support/keys.js'
 import { b, command, put } from '../machine/helpers.js'
 import { simulated } from './simulated.js'
 
@@ -39,8 +41,6 @@ async function started(
   const isReady = () => cluster.members.every(({ node }) => node?.status.notReady() === null)
   await cluster.until('all are ready', isReady)
   const nodes = cluster.members.map(({ node }) => node!)
-  // Otherwise replicas with client keys would enable all features by themselves.
-  for (const { dataDir } of nodes) await dataDir.clearFormedBy()
   const kv = nodes[0]!.replica.kv!
   const warnings = () => nodes[0]!.status.report().warnings.join('\n')
   const alarms = (count: number) =>
@@ -131,13 +131,11 @@ describe('replicas without client keys', { tags: 'slow' }, () => {
       expect(Buffer.from(await client.submit(b('1 needs 1'))).toString()).toMatch(/got 2$/)
     }))
 
-  it('warn of what they lack, and of a full store, until the upgrade is finished', () =>
+  it('warn, and enforce no quota, until the upgrade is finished', () =>
     simulated(PLAN, async (cluster) => {
       const { client, alarms, warnings } = await started(cluster, [QUOTA, QUOTA], { client: null })
-      expect(warnings()).toMatch(/enforce no quota.*quorate upgrade finish/)
-      expect(warnings()).not.toContain('full')
+      expect(warnings()).toMatch(/no client key.*quorate upgrade finish/)
       for (const key of 'abc') await client.put(key, LARGE)
-      expect(warnings()).toContain('with the upgrade finished, the store is full for n1')
       await client.enable([...SUPPORTED_FEATURES])
       await alarms(1)
       expect(warnings()).not.toContain('upgrade')
@@ -146,12 +144,16 @@ describe('replicas without client keys', { tags: 'slow' }, () => {
 
 it('a replica with a client key clears its alarm from before the votes', { tags: 'slow' }, () =>
   simulated(PLAN, async (cluster) => {
-    const genesis = { features: [...featuresUpTo('0.5.0'), 'genesis'] }
-    const { client, nodes, kv, alarms, warnings } = await started(cluster, [QUOTA], { genesis })
+    // Authentication keeps the replicas from enabling the votes automatically.
+    const root = signerOf(7)
+    const features = [...featuresUpTo('0.5.0'), 'genesis']
+    const keys = { client: root, genesis: { features, root: toHex(root.publicKey) } }
+    const { nodes, kv, alarms, warnings } = await started(cluster, [QUOTA], keys)
+    const client = await cluster.loadedQuorate('root', undefined, root)
     await client.put('key', LARGE)
     await alarms(1)
     expect(kv.alarms).not.toEqual([VOTED_ALARM])
-    expect(warnings()).toMatch(/a single replica raises alarms.*expire a lease early/)
+    expect(warnings()).toMatch(/rules of an earlier release/)
     await client.enable([...SUPPORTED_FEATURES])
     await client.del('key')
     await client.submit(command.compact(3))

@@ -110,6 +110,8 @@ describe.each([RAFT, PBFT])('over $protocol', (plan) => {
     simulated({ ...plan, load: 'quota' }, async (cluster) => {
       const { submit } = await started(cluster)
       const value = 'v'.repeat(QUOTA_BYTES + 1)
+      // PBFT's replicas accept the write that crosses the quota, and then vote for the alarm.
+      if (plan.protocol === 'pbft') await submit({ put: { key: 'full', value } })
       for (const request of [{ put: { key: 'x', value } }, { raw: rawPut(value) }])
         expect(await refusal(submit(request))).toMatch(/^8 .*database space exceeded/)
       expect((await submit(GET)).get?.found).toBe(false)

@@ -29,7 +29,6 @@ interface Scenario {
   readonly configuredAt?: number
   readonly applied?: number
   /** Whether the leader's release has the call. */
-  readonly knows?: boolean
   /** As the follower has identified it. */
   readonly user?: string
   /** The client's. */
@@ -44,7 +43,7 @@ interface Scenario {
 
 /** Sends a removal from the follower n2 to the leader n1, which answers as if it had made it. */
 async function passOn(follower: PeerAuth, scenario: Scenario = {}) {
-  const { leader = SECRET, configuredAt = 7, applied = 9, knows = true } = scenario
+  const { leader = SECRET, configuredAt = 7, applied = 9 } = scenario
   const { user = 'root', token, enabled = true, serves = true } = scenario
   const removed: string[] = []
   const audit: object[] = []
@@ -81,7 +80,7 @@ async function passOn(follower: PeerAuth, scenario: Scenario = {}) {
     port: { peerAuth: leader, clusterToken: 'token' },
     trail,
   })
-  const server = createServer({ routes: knows ? [route] : [], limits: PEER_PORT_LIMITS })
+  const server = createServer({ routes: [route], limits: PEER_PORT_LIMITS })
   const { port } = await server.listen('127.0.0.1', 0)
   try {
     const send = forwardToLeader(replicaOf('n2', configuredAt, `127.0.0.1:${port}`), {
@@ -155,7 +154,6 @@ it.each<[string, PeerAuth, Scenario, string]>([
 it.each<[string, Scenario, string]>([
   ['after another change', { applied: 6 }, 'etcdserver: no leader'],
   ['before the first users exist', { enabled: false, serves: false }, 'etcdserver: no leader'],
-  ['to an earlier release', { knows: false }, 'quorate: not every member can read'],
 ])('a change is refused %s', async (_, scenario, reason) => {
   expect(await passOn(SECRET, scenario)).toMatchObject({
     error: expect.stringContaining(reason),

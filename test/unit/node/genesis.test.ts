@@ -148,14 +148,14 @@ it('a file of 0.5.0 works, and its replicas warn that they are open to reads', S
   await expect
     .poll(() => warningsOf('n1'))
     .toMatch(/without a key can read.*authentication is disabled/)
-  // The command of 0.5.0 fails for any of these.
+  // Both problems are advisory.
   await expect.poll(async () => (await statusOf('n1')).diagnosis?.problems).toEqual([])
   expect(await runHere(['status', '--check', '--endpoints', address('n1')])).toMatchObject({
     code: 0,
     stdout: expect.stringMatching(/#upgrade-unfinished.*#open-to-reads/s),
   })
   await first?.close()
-  expect(readFileSync(at('n1/node.json'), 'utf8')).not.toMatch(/genesis|enabled/)
+  expect(readFileSync(at('n1/node.json'), 'utf8')).not.toMatch(/genesis/)
   await expect(start('n1')).rejects.toThrow(/it formed without them/)
 })
 
@@ -178,8 +178,11 @@ it('the callers of a gateway manage users only if its file names a root', SLOW, 
     return client
   }
   await expect((await through(at('n1.json'))).roleAdd('one')).rejects.toThrow(/has no users/)
-  await (await through(at('cluster.json'))).roleAdd('one')
+  const managing = await through(at('cluster.json'))
+  await expect(managing.roleAdd('one')).rejects.toThrow('until `quorate upgrade finish`')
   const keys = ['--cluster-file', at('n1.json'), '--signing-key', at('app.key')]
+  await runHere(['upgrade', 'finish', '--endpoints', endpoints, ...keys])
+  await managing.roleAdd('one')
   expect((await runHere(['role', 'list', '--endpoints', endpoints, ...keys])).stdout).toBe('one\n')
 })
 

@@ -72,8 +72,8 @@ it('a follower refuses a node that nobody has added, and leaves an added one to 
   expect(asked).toEqual([])
 })
 
-it('a leader that still restores its snapshot has the new member ask again', async () => {
-  const { call } = joining({ refusal: 'not-enabled' })
+it('a leader that is busy with another change has the new member ask again', async () => {
+  const { call } = joining({ refusal: 'busy' })
   await expect(call()).rejects.toMatchObject({ code: Code.UNAVAILABLE })
 })
 

@@ -1,6 +1,5 @@
 /** What a leader does around a change of the members, and what a program's own calls repeat. */
 import { describe, expect, it } from 'vitest'
-import { featureSet, NO_FEATURES, SUPPORTED_FEATURES } from '../../../src/consensus/features.js'
 import type { AnyChange, ChangeOutcome } from '../../../src/consensus/member-change.js'
 import { parseJoinToken } from '../../../src/crypto/join-token.js'
 import { executeChange, replaceMember, setJoinToken } from '../../../src/node/members/changes.js'
@@ -10,11 +9,8 @@ import { nodeOf, type RaftParts } from '../../support/fake-node.js'
 
 const CHANGED = { type: 'Changed' } as ChangeOutcome
 const BUSY: ChangeOutcome = { type: 'Refused', refusal: 'busy' }
-const NOT_ENABLED: ChangeOutcome = { type: 'Refused', refusal: 'not-enabled' }
 const NO_QUORUM: ChangeOutcome = { type: 'Refused', refusal: 'no-quorum' }
-const TOO_LONG: ChangeOutcome = { ...NOT_ENABLED, feature: 'longMemberLists' }
 const REMOVE: AnyChange = { type: 'Remove', id: 'n2' }
-const SCALE = { type: 'Scale' } as AnyChange
 const LONG_MS = 60_000
 
 function listed(id: string, name = id, hasJoined = true) {
@@ -23,29 +19,22 @@ function listed(id: string, name = id, hasJoined = true) {
 
 interface Scenario {
   readonly outcomes?: ChangeOutcome[]
-  readonly down?: readonly string[]
-  /** The members of a release without auto-join. */
-  readonly older?: readonly string[]
-  /** A feature that not all members can read. */
-  readonly unreadable?: string
+  /** The outcome of the entry that enables the baseline. Absent if the leader has applied it. */
+  readonly enabled?: object
   readonly parts?: RaftParts
 }
 
-function leader({ outcomes = [], down = [], older = [], unreadable = '', parts }: Scenario = {}) {
+function leader({ outcomes = [], enabled, parts }: Scenario = {}) {
   const steps: string[] = []
-  const isConnected = (id: string) => !down.includes(id)
   const client = {
-    enable: async (features: Set<string>, _: number, except?: string) => {
-      steps.push([...features, ...(except === undefined ? [] : ['without', except])].join(' '))
-      return { type: features.has(unreadable) ? 'Overloaded' : 'Result' }
-    },
     order: async () => {
-      steps.push('autoJoin')
-      return { type: 'Result' }
+      steps.push('enable')
+      return enabled
     },
   }
   const node = nodeOf({
-    ...{ name: 'n1', leader: 'n1', features: NO_FEATURES, isConnected, client: client as never },
+    ...{ name: 'n1', leader: 'n1', isConnected: () => true, client: client as never },
+    firstFeatures: { hasBaseline: enabled === undefined } as never,
     list: [listed('n1'), listed('n2'), listed('8@2', 'n3')],
     core: { configuration: { members: [] } } as never,
     changeMembers: async ({ type }) => {
@@ -54,67 +43,26 @@ function leader({ outcomes = [], down = [], older = [], unreadable = '', parts }
     },
     ...parts,
   })
-  const readableBy = (id: string) => (older.includes(id) ? NO_FEATURES : SUPPORTED_FEATURES)
-  Object.assign(node, { communicator: { connected: isConnected, readableBy } })
   return { node, steps }
 }
 
 describe('a change of the members', () => {
-  const replace = { type: 'Add', replaces: 'n2' } as AnyChange
-  const follower = { parts: { leader: 'n2' } }
-  const hasAutoJoin = { older: ['n2'], parts: { features: featureSet(['autoJoin']) } }
+  const [RESULT, NOT_LEADER] = [{ type: 'Result' }, { type: 'NotLeader', leader: 'n2' }]
 
-  it.each<[string, AnyChange, Scenario, string[]]>([
-    ['enables nothing on a follower', REMOVE, follower, []],
-    ['asks for the release of a member that runs', REMOVE, {}, ['memberChanges', 'Remove']],
-    [
-      'removes a lost member of any release',
-      REMOVE,
-      { down: ['n2'] },
-      ['memberChanges without n2', 'Remove'],
-    ],
-    [
-      'replaces a lost member of any release',
-      replace,
-      { down: ['n2'] },
-      ['memberChanges without n2', 'Add'],
-    ],
-    [
-      'is not made unless all can read it',
-      REMOVE,
-      { unreadable: 'memberChanges' },
-      ['memberChanges'],
-    ],
-    ['enables auto-join first', SCALE, {}, ['autoJoin', 'memberChanges', 'Scale']],
-    ['enables auto-join only once', SCALE, hasAutoJoin, ['memberChanges', 'Scale']],
-    ['enables no auto-join beside an older member', SCALE, { older: ['n2'] }, []],
-    [
-      'enables auto-join if the older member is down',
-      SCALE,
-      { older: ['n2'], down: ['n2'] },
-      ['autoJoin', 'memberChanges', 'Scale'],
-    ],
-    [
-      'enables a further feature that it needs',
-      REMOVE,
-      { outcomes: [TOO_LONG] },
-      ['memberChanges', 'Remove', 'longMemberLists', 'Remove'],
-    ],
-    [
-      'ends if that feature cannot be enabled',
-      REMOVE,
-      { outcomes: [TOO_LONG], unreadable: 'longMemberLists' },
-      ['memberChanges', 'Remove', 'longMemberLists'],
-    ],
-  ])('%s', async (_, change, scenario, expected) => {
+  it.each<[string, Scenario, string[], object]>([
+    ['enables nothing on a follower', { enabled: RESULT, parts: { leader: 'n2' } }, [], NOT_LEADER],
+    ['enables the baseline first', { enabled: RESULT }, ['enable', 'Remove'], CHANGED],
+    ['enables the baseline only once', {}, ['Remove'], CHANGED],
+    ['is not made if that times out', { enabled: { type: 'Indeterminate' } }, ['enable'], BUSY],
+    ['names a leader that took over meanwhile', { enabled: NOT_LEADER }, ['enable'], NOT_LEADER],
+  ])('%s', async (_, scenario, expected, outcome) => {
     const { node, steps } = leader(scenario)
-    await executeChange(node, change, LONG_MS)
+    expect(await executeChange(node, REMOVE, LONG_MS)).toEqual(outcome)
     expect(steps).toEqual(expected)
   })
 
   it.each([
     ['waits for another change', BUSY, LONG_MS, CHANGED],
-    ['waits until the core has heard of the feature', NOT_ENABLED, LONG_MS, CHANGED],
     ['waits no longer than its timeout', BUSY, 0, BUSY],
     ['does not wait after any other refusal', NO_QUORUM, LONG_MS, NO_QUORUM],
   ])('that is refused %s', async (_, first, timeoutMs, outcome) => {

@@ -92,7 +92,7 @@ it.each<[string, Scenario, string]>([
   ],
   ['the leader is that of another cluster', { clusterId: 'other' }, 'only for members'],
   ['no leader is known', { knownLeader: null }, 'no leader'],
-  ['the leader does not know that change', { hasRoute: false }, 'not every member can read'],
+  ['the leader does not know that change', { hasRoute: false }, 'unknown method'],
 ])('a change that is passed on fails if %s', async (_, scenario, why) => {
   await expect(passOn(scenario)).rejects.toThrow(why)
 })

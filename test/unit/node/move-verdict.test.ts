@@ -28,7 +28,7 @@ const WAITING = { isAtRecorded: false, waits: true, serves: false }
 function placeOf(found: Partial<ProbeResults>): string {
   const place = judgeMove({
     ...{ self: RECORDED[0]!, recorded: RECORDED, listed: members('new', 'old', 'old') },
-    ...{ atOwn: Sighting.SILENT, peers: [], hasEarlierPeer: false, wasCalled: false, ...found },
+    ...{ atOwn: Sighting.SILENT, peers: [], wasCalled: false, ...found },
   })
   if (place.type !== 'Start') return `${place.type}: ${place.why}`
   return `Start [${place.moves.flatMap(({ peerUrls }) => peerUrls).join()}]`
@@ -49,7 +49,7 @@ it.each<[string, Partial<ProbeResults>, string]>([
     },
     EITHER,
   ],
-  ['an earlier release has called it', { wasCalled: true, hasEarlierPeer: true }, STAYS],
+  ['a member has called it', { wasCalled: true }, STAYS],
   [
     'a peer has its new address already',
     { peers: [peer('n2', { sighting: Sighting.SEEKER, members: ALL_NEW })] },
@@ -75,7 +75,6 @@ it.each<[string, Partial<ProbeResults>, string]>([
   ['it completes a majority', { peers: [peer('n2', { serves: false })] }, MOVES],
   ['its list is stale for n3', { listed: members('new', 'old', 'x'), peers: [peer('n2')] }, MOVES],
   ['nobody answers', {}, 'Too few of the listed members answer'],
-  ['a member runs an earlier release', { peers: [peer('n2')], hasEarlierPeer: true }, 'update n1'],
   [
     'it is a copy in a drill whose original is down',
     { listed: ALL_NEW, peers: [peer('n2', UNLISTED), peer('n3', UNLISTED), peer('n2', WAITING)] },

@@ -19,7 +19,6 @@ function leader(id: string, given: { connected: boolean; successor?: string }) {
   const replica: RaftParts = {
     name: 'n1',
     leader: 'n1',
-    client: { enable: async () => ({ type: 'Result' }) } as never,
     list: [
       { ...known, id: 'n1', name: 'n1', peerUrls: ['http://n1:1'] },
       { ...known, id, name: 'n2', peerUrls: ['http://n2:1'] },

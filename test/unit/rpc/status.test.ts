@@ -2,14 +2,11 @@ import { expect, it } from 'vitest'
 import { Code, messageFor, RpcError, WITH_NOT_EXECUTED } from '../../../src/rpc/status.js'
 
 const GO = 'etcdctl grpc-go/1.71.1'
-const RELEASED = 'grpc-node-js/1.14.7'
-const OVERLOADED = 'etcdserver: server is likely overloaded'
 
 it.each([
   ['waiting for n2', GO, 'there is no connection available'],
-  ['waiting for n2', RELEASED, OVERLOADED],
-  ['etcdserver: no leader', RELEASED, 'etcdserver: no leader'],
-  ['waiting for n2', 'quorate/0.2.0', 'waiting for n2'],
+  ['waiting for n2', 'grpc-node-js/1.14.7', 'waiting for n2'],
+  ['waiting for n2', 'quorate/0.9.0', 'waiting for n2'],
   ['waiting for n2', undefined, 'waiting for n2'],
 ])('a request that was not executed because of "%s" is repeated by %s', (why, client, message) => {
   const error = new RpcError(Code.UNAVAILABLE, why, WITH_NOT_EXECUTED)

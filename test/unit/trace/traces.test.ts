@@ -125,12 +125,12 @@ it('shows a command once as executed, although it was ordered again', async () =
   ])
 })
 
-it('shows a node as unknown if it is too old or reports nonsense, and escapes its words', async () => {
+it('shows a node as unknown if it fails or reports nonsense, and escapes its words', async () => {
   const collector = new TraceCollector([
     reporting('n1', ...done, { kind: 'answered', detail: '\x1b[2J\n 1 ms n2 executed' }),
     reporting('n2', { kind: 'applied', atMs: 1e9 }),
     reporting('n3', { kind: 'accepted' }),
-    { id: 'n4', name: 'n4', call: () => Promise.reject(new RpcError(Code.UNIMPLEMENTED, '')) },
+    { id: 'n4', name: 'n4', call: () => Promise.reject(new RpcError(Code.INTERNAL, 'failed')) },
   ])
   await collector.start(1_000)
   const trace = await collector.finish({ requests: [{ session: 7, seq: 1 }], error: null })
@@ -138,6 +138,6 @@ it('shows a node as unknown if it is too old or reports nonsense, and escapes it
     '   0.0 ms  n1  executed, returned an error: \\x1b[2J 1 ms n2 executed',
     '           n2  unknown: it reports invalid steps',
     '           n3  unknown: it reports invalid steps',
-    '           n4  unknown: it runs a release without traces',
+    '           n4  unknown: failed',
   ])
 })

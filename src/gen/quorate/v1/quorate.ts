@@ -330,7 +330,7 @@ export interface StatusResponse {
     | undefined;
   /** The Byzantine behaviours that SetByzantine has turned on. */
   lies: string[];
-  /** The formats that this node reads and writes. Absent in 0.1.0. */
+  /** The formats that this node reads and writes. */
   upgrade?:
     | UpgradeStatus
     | undefined;
@@ -340,7 +340,7 @@ export interface StatusResponse {
     | undefined;
   /** The size of the key-value store; 0 with another state machine. */
   storeBytes: number;
-  /** Writes are rejected when the store is larger than this. Absent without a quota, and in 0.1.0. */
+  /** Writes are rejected when the store is larger than this. Absent without a quota. */
   quotaBytes?:
     | number
     | undefined;
@@ -382,7 +382,7 @@ export interface StatusResponse {
   machine?:
     | MachineStatus
     | undefined;
-  /** The problems of `warnings`, each with its cause and the next step. Absent before 0.5.0. */
+  /** The problems of `warnings`, each with its cause and the next step. */
   diagnosis?:
     | Diagnosis
     | undefined;
@@ -675,7 +675,7 @@ export interface SetJoinTokenRequest {
   tokenHash: Uint8Array;
   /**
    * The name that the member is added under. Until it has joined, `PeerStatus.label` has this name. Ignored if it is
-   * invalid, if a member without a join token has it, and until the upgrade to 0.8.0 is finished.
+   * invalid, or if a member without a join token has it.
    */
   name?: string | undefined;
 }

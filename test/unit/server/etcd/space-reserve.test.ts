@@ -35,8 +35,7 @@ beforeEach(() => {
 
 function guardWith(parts: Partial<SpaceParts>): void {
   const { kv: store, backend } = member
-  const hasReserve = () => member.features.has('reserve')
-  space = new SpaceGuard({ store, backend, member: '1', quotaBytes: QUOTA, hasReserve, ...parts })
+  space = new SpaceGuard({ store, backend, member: '1', quotaBytes: QUOTA, ...parts })
   space.look()
 }
 
@@ -134,11 +133,12 @@ describe('the reserve', () => {
     expect(exceeds(command.compact(2))).toBe(false)
   })
 
-  it('does not exist before the upgrade is finished, at the port or in the log', async () => {
+  it('does not exist before the upgrade is finished', async () => {
     member.features = featuresUpTo('0.4.0')
     const job = marked('job', QUOTA)
-    expect(await send(job)).toBe(NO_SPACE)
+    expect(await send(plain('full', QUOTA))).toBe(NO_SPACE)
     expect(member.kv.alarms).toHaveLength(1)
+    expect(await send(job)).toBe(NO_SPACE)
     expect(member.apply(job)[0]).toBe(8)
     expect(member.apply(command.grant(reserveLeaseId(1), 600))[0]).toBe(8)
   })

@@ -20,7 +20,7 @@ export const Sighting = {
   UNSPECIFIED: 0,
   /** SILENT - Nothing answers as that member. */
   SILENT: 1,
-  /** UNCLEAR - Something may: a connection is still open, or an earlier release answers. */
+  /** UNCLEAR - Something may: a connection is still open. */
   UNCLEAR: 2,
   /** SEEKER - The seeker itself. */
   SEEKER: 3,
@@ -343,40 +343,38 @@ export interface Hello {
   /** `raft` or `pbft`. */
   protocol: string;
   protocolVersion: number;
-  /** PBFT: the newest epoch that the sender knows. Releases up to 0.3.0 send 0. */
+  /** PBFT: the newest epoch that the sender knows. */
   configurationEpoch: number;
   groupId: number;
   /** What the sender knows of the cluster's formation; opaque to the transport. */
   bootstrap: Uint8Array;
   /** Echoed by the answer: an answer to an older Hello is not taken for one to this. */
   nonce: Uint8Array;
-  /** What the sender can read and 0.1.0 cannot, by name; 0.1.0 sends none and passes it over. See src/consensus/features.ts. */
+  /** The features that the sender can read, by name. See src/consensus/features.ts. */
   features: string[];
-  /** The sender can answer a challenge. 0.1.0 cannot. */
+  /** The sender can answer a challenge. */
   proves: boolean;
   /** Of a member that was added, for a receiver whose log does not have that yet: where it listens, and its name. */
   endpoint: string;
   label: string;
-  /** The sender can seal long messages with GMAC. 0.2.0 cannot. */
+  /** The sender can seal long messages with GMAC. */
   gmac: boolean;
-  /** Raft: the sender is healthy and offers to lead, with this priority. 0.3.0 makes no offer and ignores it. */
-  leaderPriority?:
-    | number
-    | undefined;
-  /** Releases up to 0.3.0 send none. */
-  machine?:
-    | PeerMachine
-    | undefined;
-  /** Releases up to 0.4.0 send none, and ignore it. */
+  /** Raft: the sender is healthy and offers to lead, with this priority. */
+  leaderPriority?: number | undefined;
+  machine?: PeerMachine | undefined;
   condition?:
     | PeerCondition
     | undefined;
-  /** Raft, once the members have changed. Releases up to 0.4.0 send none, and ignore it. */
+  /** Raft, once the members have changed. */
   address?:
     | PeerAddress
     | undefined;
   /** PBFT: the first features and the root of the sender's cluster file, if it names any. See src/consensus/genesis.ts. */
-  genesis?: string | undefined;
+  genesis?:
+    | string
+    | undefined;
+  /** The sender's version. It tells releases with the same features apart. Absent in 0.9.0. */
+  release?: string | undefined;
 }
 
 /** Where the sender listens, for a receiver that has missed its move. */
@@ -395,7 +393,7 @@ export interface PeerCondition {
   backupSavedAtMs: number;
   backupFailedAtMs: number;
   backupError: string;
-  /** PBFT, from 0.7.0 on. A difference is reported, and never closes a connection. */
+  /** PBFT only. A difference is reported, and never closes a connection. */
   clientList?: ClientListSummary | undefined;
 }
 
@@ -431,25 +429,27 @@ export interface HelloReply {
   features: string[];
   /** Neither a welcome nor a refusal: the Hello has to come again, sealed. Random, fresh on each stream. */
   challenge: Uint8Array;
-  /**
-   * With a challenge, for a caller with another data directory than the member's: the changes of the replicas' keys since
-   * the cluster formed. Releases up to 0.3.0 end a replaced replica by them; later ones need `epoch_proofs`.
-   */
-  keyChanges: Uint8Array[];
   /** With a challenge: both ends can, and so long messages on this stream are sealed with GMAC. */
   gmac: boolean;
-  /** With `key_changes`: the proofs of the first epochs after the caller's, as many as fit. */
+  /**
+   * With a challenge, for a caller with another data directory than the member's: the proofs of the first epochs after
+   * the caller's, as many as fit.
+   */
   epochProofs: Uint8Array[];
   /** As in Hello. Only with a welcome, or a refusal of the version. */
   machine?:
     | PeerMachine
     | undefined;
-  /** With a welcome over PBFT: the clock of who answers, ms since 1970. Releases up to 0.5.0 send none, and ignore it. */
+  /** With a welcome over PBFT: the clock of who answers, ms since 1970. */
   wallMs?:
     | number
     | undefined;
-  /** With a welcome: the node returns a receipt for each probe among the messages. From 0.7.0 on. */
-  returnsProbes?: boolean | undefined;
+  /** With a welcome: the node returns a receipt for each probe among the messages. Without it, 0.9.0 sends none. */
+  returnsProbes?:
+    | boolean
+    | undefined;
+  /** As in Hello. */
+  release?: string | undefined;
 }
 
 export interface Refusal {
@@ -2399,6 +2399,7 @@ function createBaseHello(): Hello {
     condition: undefined,
     address: undefined,
     genesis: undefined,
+    release: undefined,
   };
 }
 
@@ -2466,6 +2467,9 @@ export const Hello: MessageFns<Hello> = {
     }
     if (message.genesis !== undefined) {
       writer.uint32(194).string(message.genesis);
+    }
+    if (message.release !== undefined) {
+      writer.uint32(202).string(message.release);
     }
     return writer;
   },
@@ -2649,6 +2653,14 @@ export const Hello: MessageFns<Hello> = {
             }
 
             message.genesis = reader.string();
+            continue;
+          }
+          case 25: {
+            if (tag !== 202) {
+              break;
+            }
+
+            message.release = reader.string();
             continue;
           }
         }
@@ -2968,12 +2980,12 @@ function createBaseHelloReply(): HelloReply {
     refusal: undefined,
     features: [],
     challenge: new Uint8Array(0),
-    keyChanges: [],
     gmac: false,
     epochProofs: [],
     machine: undefined,
     wallMs: undefined,
     returnsProbes: undefined,
+    release: undefined,
   };
 }
 
@@ -3003,9 +3015,6 @@ export const HelloReply: MessageFns<HelloReply> = {
     if (message.challenge.length !== 0) {
       writer.uint32(66).bytes(message.challenge);
     }
-    for (const v of message.keyChanges) {
-      writer.uint32(74).bytes(v!);
-    }
     if (message.gmac !== false) {
       writer.uint32(80).bool(message.gmac);
     }
@@ -3020,6 +3029,9 @@ export const HelloReply: MessageFns<HelloReply> = {
     }
     if (message.returnsProbes !== undefined) {
       writer.uint32(168).bool(message.returnsProbes);
+    }
+    if (message.release !== undefined) {
+      writer.uint32(178).string(message.release);
     }
     return writer;
   },
@@ -3101,14 +3113,6 @@ export const HelloReply: MessageFns<HelloReply> = {
             message.challenge = reader.bytes();
             continue;
           }
-          case 9: {
-            if (tag !== 74) {
-              break;
-            }
-
-            message.keyChanges.push(reader.bytes());
-            continue;
-          }
           case 10: {
             if (tag !== 80) {
               break;
@@ -3147,6 +3151,14 @@ export const HelloReply: MessageFns<HelloReply> = {
             }
 
             message.returnsProbes = reader.bool();
+            continue;
+          }
+          case 22: {
+            if (tag !== 178) {
+              break;
+            }
+
+            message.release = reader.string();
             continue;
           }
         }
@@ -4176,7 +4188,7 @@ export const PeerDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Asks who runs at an address, or tells nodes whose addresses have changed what they are. From 0.5.0 on. */
+    /** Asks who runs at an address, or tells nodes whose addresses have changed what they are. */
     locate: {
       name: "Locate",
       requestType: LocateRequest as typeof LocateRequest,
@@ -4194,7 +4206,7 @@ export const PeerDefinition = {
       responseStream: false,
       options: {},
     },
-    /** `quorate init` asks a node that joins by itself for its state, or lets it begin a cluster. From 0.5.0 on. */
+    /** `quorate init` asks a node that joins by itself for its state, or lets it begin a cluster. */
     init: {
       name: "Init",
       requestType: InitRequest as typeof InitRequest,

@@ -21,8 +21,8 @@ const NO_USER = '3 etcdserver: user name is empty'
 const FAILED = '3 etcdserver: authentication failed, invalid user ID or password'
 const INVALID_TOKEN = '16 etcdserver: invalid auth token'
 
-test('without users, etcd\u2019s answers need no entry, and the feature stays off', async () => {
-  const { member, call, put } = callsOf()
+test('without users, the responses are etcd\u2019s', async () => {
+  const { call, put } = callsOf()
   const answer = async (request: Promise<unknown>) => refusal(request)
   expect(await answer(call(etcdAuth.authEnable, {}))).toBe('9 etcdserver: root user does not exist')
   expect(await answer(call(etcdAuth.userDelete, { name: 'ann' }))).toBe(
@@ -33,7 +33,14 @@ test('without users, etcd\u2019s answers need no entry, and the feature stays of
   )
   expect(await call(etcdAuth.authStatus, {})).toMatchObject({ enabled: false, authRevision: 1 })
   expect(await put('a', { token: 'whatever' })).toBe(OK)
-  expect(member.features.size).toBe(0)
+})
+
+test('a cluster without the feature `users` names the step that enables it', async () => {
+  const { member, call } = callsOf()
+  member.features = new Set()
+  expect(await refusal(call(etcdAuth.roleAdd, { name: 'app' }))).toMatch(
+    /^9 .*quorate upgrade finish/,
+  )
 })
 
 test('a user logs in and may do what its roles allow', async () => {
