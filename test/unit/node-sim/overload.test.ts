@@ -75,7 +75,7 @@ describe('on a saturated link', { tags: ['slow'] }, () => {
     ['a follower whose responses come in bursts detects the overload', 'raft', 113100017],
     ['a leader keeps a long link busy beside a slow disk', 'raft', 113100023],
     ['followers shed in time when their smallest windows take seconds', 'raft', 113200085],
-    ['followers with such windows admit a burst that fits', 'raft', 113200125],
+    ['followers with such windows admit a burst that fits', 'raft', 113201740],
     ['a leader stays while its followers sync for over an election timeout', 'raft', 118000125],
     ['a large retry without enough time does not block the link', 'raft', 118000144],
     ['a large retry on a stream does not block it either', 'raft', 118000152],
