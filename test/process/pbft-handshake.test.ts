@@ -29,7 +29,7 @@ import { PEER_CHANNEL } from '../../src/rpc/communicator/link.js'
 import { peer } from '../../src/rpc/services.js'
 import { sharedCluster } from './support/shared.js'
 
-const shared = sharedCluster({ protocol: 'pbft' })
+const shared = sharedCluster({ protocol: 'pbft', firstFeatures: false })
 const HUGE = 2 ** 53 - 1
 
 async function directoryOf(cluster: LocalCluster, name: string) {
