@@ -99,6 +99,9 @@ it.each(['0.1.0', '0.2.0', '0.7.0'])('rejects a member of %s with the upgrade st
   expect(refusalOf(identity('n1'), members, { ...hello, features })).toEqual(refusal)
   const reply = { ...makeReply(identity('n1'), hello, () => BOOTSTRAP, null), features }
   expect(judgeReply(callersMembers, hello, reply)).toEqual({ type: 'refused', refusal })
+  // That member cannot confirm this node after a restart.
+  const waiting = { ...reply, refusal: { code: RefusalCode.UNCONFIRMED, text: 'not yet' } }
+  expect(judgeReply(callersMembers, hello, waiting)).toEqual({ type: 'refused', refusal })
 })
 
 it('welcomes a member that reads the baseline and names no release', () => {
