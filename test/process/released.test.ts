@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFailed, onTestFinished } from 'vitest'
 import { LocalCluster, type LocalOptions } from '../../src/cli/local/cluster.js'
-import { FEATURES } from '../../src/consensus/features.js'
+import { BASELINE, featuresUpTo, releaseOf } from '../../src/consensus/features.js'
 import { createNode } from '../../src/index.js'
 import { openTables, table } from '../../src/tables/index.js'
 import {
@@ -73,6 +73,11 @@ const WITHOUT_ROOT = releasesWith('pbft-rootless')
 const WITH_DEFINED = releasesWith('raft-defined')
 const ROOT = join(import.meta.dirname, '../..')
 const NOT_PERMITTED = 6
+
+/** Returns the formats that a cluster of this release writes once it has the baseline. */
+function withBaseline(release: string): string {
+  return isBefore(release, releaseOf(BASELINE)) ? releaseOf(BASELINE) : formatsOf(release)
+}
 
 function lastSnapshotOf(files: readonly StoredFile[], node: string): number {
   const pattern = new RegExp(`^${node}/snap/snap-(\\w+)\\.snap$`)
@@ -185,14 +190,12 @@ describe.each(['raft', 'pbft'] as const)('over %s', (protocol) => {
       expect(await put('config/0')).toMatchObject({ code: NOT_PERMITTED })
       expect(cluster.failures).toEqual([])
 
-      // Ordinary load leaves the way back open. Only formats up to 0.3.0 are enabled by their first use.
+      // Raft enables the baseline, and nothing later. Under PBFT's authentication, only a user may enable it.
       for (const node of cluster.nodes) await node.stop('SIGTERM')
-      const newer = Object.entries(FEATURES).filter(
-        ([, since]) => isBefore(release, since) && isBefore('0.3.0', since),
-      )
+      const formats = protocol === 'raft' ? withBaseline(release) : formatsOf(release)
       for (const { dataDir } of cluster.nodes) {
         const { enabled } = JSON.parse(readFileSync(join(dataDir, 'node.json'), 'utf8'))
-        expect(newer.filter(([name]) => name in enabled)).toEqual([])
+        expect(new Set(Object.keys(enabled))).toEqual(featuresUpTo(formats))
       }
     },
   )
@@ -301,8 +304,9 @@ describe.each(WITH_TABLES)('of %s', (release) => {
     const upgrade = (...args: string[]) => runHere(['upgrade', ...args, '--data-dir', dataDir])
     const status = async () => JSON.parse((await upgrade('status', '--json')).stdout)
     expect((await upgrade('finish')).stderr).toContain('no program has')
-    await using _node = await createNode({ dataDir })
-    expect(await status()).toMatchObject({ writes: formatsOf(release) })
+    await using node = await createNode({ dataDir })
+    await node.client.put('key', 'value')
+    await expect.poll(status).toMatchObject({ writes: withBaseline(release) })
     expect((await upgrade('finish')).code).toBe(0)
     const { writes, newest, finished } = await status()
     expect([writes, finished]).toEqual([newest, true])

@@ -34,6 +34,8 @@ async function checkConfirmed(cluster, { before, now }) {
 
 async function checkCompaction(cluster) {
   const { revision } = (await cluster.client.put('old', 'history', CALL)).header
+  // A compaction keeps the newest revision.
+  await cluster.client.put('old', 'value', CALL)
   await cluster.until('a compaction', () =>
     cluster.client.range('old', { revision }).then(
       () => null,

@@ -1,7 +1,8 @@
-// Clusters that run the last release, but never finished an earlier upgrade. This build enables the missing features
+// Clusters that run the last release, but never finished an earlier upgrade. This build enables the baseline features
 // automatically, except over PBFT with authentication or without a client key (docs/upgrades.md).
 import { deepEqual, ok } from 'node:assert/strict'
 import { EtcdClient, readPbftTrust } from '../../../dist/client/index.js'
+import { BASELINE, releaseOf } from '../../../dist/consensus/features.js'
 import { problemsIn } from '../../../dist/replica/problems.js'
 import {
   command,
@@ -13,14 +14,9 @@ import {
 } from '../../released/clusters.mjs'
 import { isBefore, releasesWith, sampleOf, unpackFiles } from '../../released/samples.mjs'
 import { checkMaintenance, MAINTENANCE_FLAGS } from './maintenance.mjs'
-import {
-  LAST_FORMATS,
-  logInAsRoot,
-  ROOT_USER,
-  rollingUpgrade,
-  statusesOf,
-  untilWrites,
-} from './rolling.mjs'
+import { logInAsRoot, ROOT_USER, rollingUpgrade, statusesOf, untilWrites } from './rolling.mjs'
+
+const BASELINE_FORMATS = releaseOf(BASELINE)
 
 export const UNFINISHED = [
   ...[false, true].map((hasAuth) => ({
@@ -62,7 +58,7 @@ async function upgradeUnfinished(cluster, builds, { hasAuth, isKeyless }) {
   if (hasAuth) logInAsRoot(cluster)
   else await command(cluster, before, 'auth', 'disable', ...rootFlags(cluster))
   const [{ upgrade }] = await statusesOf(cluster)
-  ok(isBefore(upgrade.writes, LAST_FORMATS), `the sample has the formats of ${upgrade.writes}`)
+  ok(isBefore(upgrade.writes, BASELINE_FORMATS), `the sample has the formats of ${upgrade.writes}`)
 
   const clients = { hasAuth, hasEtcd: !isKeyless }
   if (cluster.protocol === 'pbft' && (hasAuth || isKeyless)) {
@@ -70,7 +66,7 @@ async function upgradeUnfinished(cluster, builds, { hasAuth, isKeyless }) {
     await rollingUpgrade(cluster, builds, { ...clients, formats: upgrade.writes, check })
   } else {
     const first = () => upgradeFirst(cluster, builds, hasAuth)
-    await rollingUpgrade(cluster, builds, { ...clients, first })
+    await rollingUpgrade(cluster, builds, { ...clients, formats: BASELINE_FORMATS, first })
   }
   await untilReported(cluster, cluster.nodes, false)
   await checkSample(cluster, hasAuth)
@@ -88,10 +84,10 @@ async function upgradeFirst(cluster, { before, now }, hasAuth) {
     ...(hasAuth && { user: { name: 'ann', password: 'secret' } }),
   })
   await client.put('ann/through the first', '').finally(() => client.close())
-  if (cluster.protocol === 'raft') await untilWrites(cluster, LAST_FORMATS, others)
+  if (cluster.protocol === 'raft') await untilWrites(cluster, BASELINE_FORMATS, others)
   else await untilReported(cluster, [first], true)
   await last.restart({ program: programOf(before) })
-  await untilWrites(cluster, LAST_FORMATS)
+  await untilWrites(cluster, BASELINE_FORMATS)
 }
 
 function untilReported(cluster, nodes, isReported) {

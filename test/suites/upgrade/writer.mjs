@@ -40,10 +40,15 @@ export async function whileClientsWrite(
   }
   const running = writers.map((writer) => writer.run())
   try {
-    await work().finally(() => {
-      for (const writer of writers) writer.stop()
-      return Promise.all(running)
-    })
+    // Each client has a session, and knows the replicas' keys, before a node is stopped.
+    const haveWritten = async () => writers.every(({ written }) => written.length > 0) || null
+    await cluster
+      .until('a write of each client', haveWritten)
+      .then(() => work())
+      .finally(() => {
+        for (const writer of writers) writer.stop()
+        return Promise.all(running)
+      })
     const { kvs } = await today.range(prefix, { prefix: true })
     const found = new Map(kvs.map(({ key, version }) => [Buffer.from(key).toString(), version]))
     const faults = writers.flatMap((writer) => writer.faultsIn(found))
