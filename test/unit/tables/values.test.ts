@@ -137,6 +137,13 @@ describe('a Date', () => {
     })
   })
 
+  it('that the schema coerces is stored in a job as it was given', async () => {
+    const store = new SharedStore()
+    const db = store.open({ jobs: queue(z.object({ at: z.coerce.date() })) })
+    await db.write(({ jobs }) => jobs.add({ at: 5 }, { id: 'j' }))
+    expect(JSON.parse((await store.dump('jobs/'))['jobs/j']!).data).toEqual({ at: 5 })
+  })
+
   it('is read from `dated` in an older job, also after it is retried', async () => {
     const store = new SharedStore()
     const db = store.open({ jobs: queue(z.object({ at: z.date().default(() => new Date(0)) })) })
