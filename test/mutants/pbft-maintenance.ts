@@ -65,6 +65,13 @@ export const BUGS: Bugs = {
     why: 'A vote that a client has signed counts.',
     caughtBy: { test: { file: 'machine/tally.test.ts', title: 'rejects a vote that is signed' } },
   },
+  'votes-before-the-upgrade': {
+    file: 'consensus/authentication/keyring.ts',
+    find: '!this.#acceptsVotes() || ',
+    replace: '',
+    why: 'A faulty replica puts a vote into logs that the release before still has to read.',
+    caughtBy: { test: { file: 'machine/tally.test.ts', title: 'accepts a vote only once' } },
+  },
   'votes-of-another-cluster': {
     file: 'consensus/maintenance-vote.ts',
     find: '.text(clusterId)',

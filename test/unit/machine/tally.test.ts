@@ -170,14 +170,15 @@ describe('a replica', () => {
     new Keyring({
       ...REALM,
       ...{ replicas: [1, 2, 3, 4].map(named), clients: [named(CLIENT)] },
-      ...{ allowAnonymousClients: false, ...more },
+      ...{ allowAnonymousClients: false, acceptsVotes: () => true, ...more },
     }).verifyRequest(request)
   const asClient = (n: number, request: Request) =>
     signRequests({ ...REALM, signer: signerOf(n) }, [request])[0]!
   const vote = voteOf(1, 'space', 1)
 
-  it('accepts the vote of a replica', () => {
+  it('accepts a vote only once the cluster has enabled them', () => {
     expect(accepts(vote)).toBe(true)
+    expect(accepts(vote, { acceptsVotes: () => false })).toBe(false)
   })
 
   const { enables: _, ...unmarked } = vote
