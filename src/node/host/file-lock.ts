@@ -97,9 +97,9 @@ function lockedByCommand(fd: number): boolean {
 }
 
 /**
- * Binds the abstract socket that earlier versions used as their lock, so that none of them starts
- * on this directory in the same network namespace. The socket is named after the directory's device
- * and inode. Returns null on systems other than Linux, which have no such sockets.
+ * Binds an abstract socket as a second lock, which holds in this network namespace even if the lock
+ * file is deleted. The socket is named after the directory's device and inode. Returns null on
+ * systems other than Linux, which have no such sockets.
  */
 export async function bindLockSocket(path: string): Promise<Server | null | typeof IN_USE> {
   if (process.platform !== 'linux') return null
