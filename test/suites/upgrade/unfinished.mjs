@@ -2,7 +2,7 @@
 // automatically, except over PBFT with authentication or without a client key (docs/upgrades.md).
 import { deepEqual, ok } from 'node:assert/strict'
 import { EtcdClient, readPbftTrust } from '../../../dist/client/index.js'
-import { BASELINE, releaseOf } from '../../../dist/consensus/features.js'
+import { BASELINE, FEATURES, releaseOf } from '../../../dist/consensus/features.js'
 import { problemsIn } from '../../../dist/replica/problems.js'
 import {
   command,
@@ -37,10 +37,16 @@ export const UNFINISHED = [
   },
 ]
 
-/** The oldest sample with users lacks the most features. It has the users of `enableUsers`. */
+/**
+ * The oldest sample with users lacks the most features. It has the users of `enableUsers`. Raft's must have `senders`:
+ * enabling that under a leader of the last release can expire a client's session (docs/upgrades.md).
+ */
 function oldestStore(protocol) {
   const name = `${protocol}-store`
-  return sampleOf(releasesWith(name)[0], name)
+  const [release] = releasesWith(name).filter(
+    (one) => protocol === 'pbft' || !isBefore(one, FEATURES.senders),
+  )
+  return sampleOf(release, name)
 }
 
 export async function createUnfinished(build, options) {
