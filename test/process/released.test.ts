@@ -304,6 +304,13 @@ describe.each(WITH_TABLES)('of %s', (release) => {
     const upgrade = (...args: string[]) => runHere(['upgrade', ...args, '--data-dir', dataDir])
     const status = async () => JSON.parse((await upgrade('status', '--json')).stdout)
     expect((await upgrade('finish')).stderr).toContain('no program has')
+    // A command that only reads must not lock the directory's own release out.
+    const enabled = () => JSON.parse(readFileSync(join(dataDir, 'node.json'), 'utf8')).enabled
+    const before = enabled()
+    const save = ['snapshot', 'save', `${dataDir}.db`]
+    for (const words of [['status'], ['tables'], save])
+      expect(await runHere([...words, '--data-dir', dataDir])).toMatchObject({ code: 0 })
+    expect(enabled()).toEqual(before)
     await using node = await createNode({ dataDir })
     await node.client.put('key', 'value')
     await expect.poll(status).toMatchObject({ writes: withBaseline(release) })

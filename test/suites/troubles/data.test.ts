@@ -66,7 +66,7 @@ it('full disks: the lead moves to a member with space, and stays when all are fu
   await etcdOf(cluster).put('key', 'value')
 })
 
-it('an upgrade of PBFT that is not finished, and would fill the store', async () => {
+it('an upgrade of PBFT that is not finished, and then fills the store', async () => {
   const flags = ['--quota-backend-bytes', '1000000']
   const cluster = await prepared({ protocol: 'pbft', parties: true, flags })
   // As 0.5.0 wrote it.
@@ -75,12 +75,18 @@ it('an upgrade of PBFT that is not finished, and would fill the store', async ()
   writeFileSync(cluster.clusterFile, JSON.stringify(old))
   for (const node of cluster.nodes) node.start()
   await ready(cluster)
-  await statusNames(cluster, { what: /no quota/, cause: /0\.6\.0/, next: /upgrade finish/ })
+  await statusNames(cluster, {
+    what: /earlier release/,
+    cause: /no client key/,
+    next: /upgrade finish/,
+  })
   expect(await alertsNow(cluster, { holdMinutes: 90 })).toContain('QuorateUpgradeUnfinished')
   for (const key of 'abc') await cluster.client.put(key, new Uint8Array(500_000))
-  const warns = { code: 0, stderr: expect.stringContaining('the store is full for n1') }
+  const warns = { code: 0, stderr: expect.stringContaining('an upgrade is unfinished') }
   await expect.poll(() => run(cluster, 'upgrade', 'status'), POLL).toMatchObject(warns)
-  expect(await run(cluster, 'upgrade', 'finish', ...cluster.flagsOf('root'))).toMatchObject(warns)
+  expect(await run(cluster, 'upgrade', 'finish', ...cluster.flagsOf('root'))).toMatchObject({
+    code: 0,
+  })
   const full = { what: /NOSPACE/, cause: /of the quota/, next: /delete keys/ }
   expect((await statusNames(cluster, full)).stdout).not.toContain('upgrade finish')
 })
