@@ -50,6 +50,16 @@ it('a Raft member enables it with its first request, although another is absent'
     await cluster.until('both have applied it', () => upgraded(cluster).every(Boolean))
   }))
 
+it("a command's node does no maintenance in a directory without it, until the command writes", () =>
+  simulated({ ...PLAN, protocol: 'raft', members: 1 }, async (cluster) => {
+    const [member] = cluster.members as [Member]
+    member.config = { ...member.config, isBorrowed: true }
+    await start(cluster)
+    expect(member.node!.requests.canMaintain).toBe(false)
+    await cluster.etcd('client', null).put('a', 'b')
+    expect(member.node!.requests.canMaintain).toBe(true)
+  }))
+
 describe('a PBFT cluster', { tags: 'slow' }, () => {
   it('enables it once a replica with a client key has heard from all replicas', () =>
     simulated(PBFT, async (cluster) => {
