@@ -10,7 +10,8 @@ it.each(['raft', 'pbft'] as const)(
   'over %s, the advice for diverged states first suspects the code',
   { tags: ['slow'] },
   (protocol) =>
-    withShop({ protocol }, async (_, { node }) => {
+    withShop({ protocol }, async ({ cluster }, { node }) => {
+      await cluster.until('no problem is left', () => node!.status.problems.list().length === 0)
       // A logged divergence would fail the simulated run.
       Object.defineProperty(node!.status, 'divergence', {
         value: { members: ['n3'], equalAt: 1, differsAt: 2 },
