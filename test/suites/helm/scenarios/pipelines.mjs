@@ -157,10 +157,12 @@ export async function fromRelease(namespace, cluster, count, { install, upgrade,
     assert.deepEqual(await cluster.settled(count), ids)
     assert.equal(await version(), VERSION)
     assert.equal(await kept(), before)
+    assert.equal(await retentionOf(namespace, pod), retention)
     await afterwards()
     await cluster.settled(count)
   })
-  assert.equal(await retentionOf(namespace, pod), retention)
+  // A new installation on old claims cannot know their retention, and keeps an hour.
+  assert([retention, '1h'].includes(await retentionOf(namespace, pod)))
 }
 
 async function retentionOf(namespace, pod) {
