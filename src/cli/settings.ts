@@ -205,8 +205,8 @@ export const SETTINGS = {
     read: wholeNumber(0, 2 ** 50, 'revisions'),
     argument: 'number',
     option: 'restoreBumpRevision',
-    help: 'increase the restored revision by this number, and compact the history',
-    default: 0,
+    help: 'raise the restored revision at least by this number; 0 keeps the revisions and the history',
+    shown: 'raise it to the clock',
     page: 'backups.md#restore',
   },
   'discovery-srv': {

@@ -10,6 +10,7 @@ import { decodeFeatures } from './features.js'
 import { decodeKeyChange } from './key-change.js'
 import { decodeVersion } from './machine-version.js'
 import { decodeVote } from './maintenance-vote.js'
+import { decodeRaiseCommand } from './raise-command.js'
 
 /** Limits a cluster command to about 50 features. Decoding megabytes would block for seconds. */
 const CLUSTER_COMMAND_BYTES_MAX = 1_024
@@ -48,12 +49,14 @@ export function impliesEnables(signed: {
 
 /** Whether this release can decode the bytes as a cluster command (see `Request.enables`). */
 export function isClusterCommand(command: Uint8Array): boolean {
-  const decoders = [decodeFeatures, decodeKeyChange, decodeVersion, decodeVote]
+  const decoders = [decodeFeatures, decodeKeyChange, decodeVersion, decodeVote, decodeRaiseCommand]
   return decoders.some((decode) => decode(command) !== null) || isReadableAdminChange(command)
 }
 
 /** Checks a cluster command with a size limit. Signed changes are exempt: each field is bounded. */
 function isNewClusterCommand(command: Uint8Array): boolean {
+  // A raise compacts all history, and only a Raft member may write it.
+  if (decodeRaiseCommand(command) !== null) return false
   if (command.length <= CLUSTER_COMMAND_BYTES_MAX) return isClusterCommand(command)
   return decodeKeyChange(command) !== null || isReadableAdminChange(command)
 }

@@ -1,7 +1,7 @@
 /**
  * Executes cluster commands (`Request.enables`), which have no session, and holds the replicated
  * state that they change: the enabled features, the state machine's version, PBFT's maintenance
- * votes, and the last signed admin change.
+ * votes, the last signed admin change, and the revision raise.
  */
 
 import { EMPTY } from '../base/bytes.js'
@@ -16,6 +16,7 @@ import {
   featuresUpTo,
   unsupportedFeatures,
 } from '../consensus/features.js'
+import type { Index } from '../consensus/ids.js'
 import { decodeKeyChange, featuresOf } from '../consensus/key-change.js'
 import { decodeVersion, encodeVersion, FIRST_VERSION } from '../consensus/machine-version.js'
 import type { Vote } from '../consensus/maintenance-vote.js'
@@ -30,6 +31,7 @@ import {
 import { encodeOk } from './answers.js'
 import type { Hasher } from './hash.js'
 import { versionTooOldMessage } from './identity.js'
+import { encodeRaiseState, hasRaise, NEVER_RAISED, type RaiseState, raiseTarget } from './raise.js'
 import type { SnapshotPosition } from './snapshot.js'
 import type { ApplyContext, MachineSteps } from './state-machine.js'
 import {
@@ -46,7 +48,7 @@ const DENIED = encodeOk(EMPTY)
 /** Features that any key may enable, as in earlier releases, whose log must replay unchanged. */
 const UNGUARDED_FEATURES = featuresUpTo('0.6.0')
 
-type SavedState = Pick<SnapshotPosition, 'features' | 'version' | 'tally' | 'lastChange'>
+type SavedState = Pick<SnapshotPosition, 'features' | 'version' | 'tally' | 'lastChange' | 'raise'>
 
 export class ClusterState {
   readonly #steps: MachineSteps
@@ -56,6 +58,7 @@ export class ClusterState {
   #version: number = FIRST_VERSION
   #tally: Tally = NO_VOTES
   #lastChange: LastAdminChange | null = null
+  #raise: RaiseState = NEVER_RAISED
 
   constructor(steps: MachineSteps, codeVersion: number, features: Features) {
     this.#steps = steps
@@ -80,7 +83,32 @@ export class ClusterState {
     return this.#features.has('governance') ? (this.#lastChange?.number ?? 0) + 1 : undefined
   }
 
-  /** Executes any cluster command except a maintenance vote, and returns the encoded response. */
+  get raise(): RaiseState {
+    return this.#raise
+  }
+
+  /** The number that the next raise must exceed. */
+  get highestNumber(): number {
+    return Math.max(this.#raise.raisedTo, this.#steps.revision ?? 0)
+  }
+
+  /** Starts the raise of a forced cluster, which cannot wait for `upgrade finish`. */
+  requireRaise(): void {
+    this.#enable(encodeFeatures(['revisionRaise']))
+    const { raisedTo, pending } = this.#raise
+    this.#raise = { raisedTo, pending: pending ?? { clock: 'Command', revisionMin: 0 } }
+  }
+
+  /** Performs the pending raise. Changes nothing if there is none, or the clock is wrong. */
+  raiseTo(clockUs: number, index: Index): void {
+    const { pending } = this.#raise
+    const raisedTo = pending === null ? null : raiseTarget(clockUs, pending, this.highestNumber)
+    if (typeof raisedTo !== 'number') return
+    this.#raise = { raisedTo, pending: null }
+    this.#steps.raiseRevision?.(raisedTo, index)
+  }
+
+  /** Executes a cluster command other than a vote or a raise, and returns the encoded response. */
   execute(request: Request, voters: Voters | undefined): Uint8Array {
     const change = adminChangeIn(request)
     if (change === null) return this.#mayEnable(request) ? this.#enable(request.command) : DENIED
@@ -118,6 +146,7 @@ export class ClusterState {
     if (this.#version > FIRST_VERSION) hasher.number(this.#version)
     if (this.#tally.ballots.size > 0) hasher.bytes(encodeTally(this.#tally))
     if (this.#lastChange !== null) hasher.bytes(encodeLastChange(this.#lastChange))
+    if (hasRaise(this.#raise)) hasher.bytes(encodeRaiseState(this.#raise))
   }
 
   capture(): SavedState {
@@ -126,6 +155,7 @@ export class ClusterState {
       version: this.#version,
       tally: this.#tally,
       lastChange: this.#lastChange,
+      raise: this.#raise,
     }
   }
 
@@ -134,6 +164,7 @@ export class ClusterState {
     this.#version = saved.version ?? FIRST_VERSION
     this.#tally = saved.tally ?? NO_VOTES
     this.#lastChange = saved.lastChange ?? null
+    this.#raise = saved.raise ?? NEVER_RAISED
   }
 
   /**
@@ -157,7 +188,9 @@ export class ClusterState {
     // A key change also enables features, since earlier releases cannot read the log after it.
     const change = decodeKeyChange(command)
     const features =
-      change === null ? (decodeFeatures(command) ?? this.#raise(command)) : featuresOf(change)
+      change === null
+        ? (decodeFeatures(command) ?? this.#raiseVersion(command))
+        : featuresOf(change)
     if (features === null)
       throw new Error('the cluster has enabled a feature of a later release: upgrade this node')
     const all = new Set([...this.#features, ...features])
@@ -185,7 +218,7 @@ export class ClusterState {
   }
 
   /** Raises the machine version, and returns the features needed. Null for any other command. */
-  #raise(command: Uint8Array): Features | null {
+  #raiseVersion(command: Uint8Array): Features | null {
     const version = decodeVersion(command)
     if (version === null) return null
     // This node was downgraded while the entry was in flight.

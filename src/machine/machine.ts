@@ -12,6 +12,7 @@ import type { Entry, Request, Voters } from '../consensus/contract.js'
 import { type Features, NO_FEATURES } from '../consensus/features.js'
 import type { Index } from '../consensus/ids.js'
 import { voteIn } from '../consensus/maintenance-vote.js'
+import { decodeRaiseCommand, type RaiseCommand } from '../consensus/raise-command.js'
 import { encodeAnswer, encodeOk, encodeOkInSteps, NO_ANSWER } from './answers.js'
 import { ClusterState } from './cluster-state.js'
 import { Hasher } from './hash.js'
@@ -19,6 +20,7 @@ import { identityOf } from './identity.js'
 import { isCustom } from './isolated.js'
 import { MACHINE_LIMITS, type MachineLimits } from './limits.js'
 import type { StoredPages } from './pages/files.js'
+import type { RaiseState } from './raise.js'
 import { type Sender, Sessions } from './sessions.js'
 import { readSnapshot, type SnapshotPosition, writeSnapshot } from './snapshot.js'
 import {
@@ -37,6 +39,7 @@ import type { Tally } from './tally.js'
 /** Responses without a body, encoded once. Never modified. */
 const EXPIRED = encodeAnswer({ type: 'SessionExpired' })
 const OVERLOADED = encodeAnswer({ type: 'Overloaded' })
+const DONE = encodeOk(EMPTY)
 /** The response to a read for which the state machine threw. It is invalid on purpose. */
 const UNANSWERED = Uint8Array.of(0)
 const FULL_SEED = 0x71
@@ -105,7 +108,7 @@ export class SessionMachine {
     return this.#time
   }
 
-  /** Number of requests applied so far. */
+  /** Number of requests applied so far. A revision raise increases it too. */
   get ordinal(): number {
     return this.#ordinal
   }
@@ -133,6 +136,15 @@ export class SessionMachine {
   /** The number of the next signed admin change. Undefined without the feature `governance`. */
   get nextChangeNumber(): number | undefined {
     return this.#cluster.nextChangeNumber
+  }
+
+  get raise(): RaiseState {
+    return this.#cluster.raise
+  }
+
+  /** The number that a pending raise must exceed. */
+  get highestNumber(): number {
+    return this.#cluster.highestNumber
   }
 
   get hasPages(): boolean {
@@ -166,7 +178,9 @@ export class SessionMachine {
       features: this.#cluster.features,
       version: this.#cluster.version,
     }
-    const advancing = this.#steps.advanceInSteps(context)
+    if (this.raise.pending?.clock === 'AgreedTime') this.#raiseTo(this.#time * 1_000, entry.index)
+    // Expire nothing before the raise, because that would create a revision.
+    const advancing = this.raise.pending === null ? this.#steps.advanceInSteps(context) : null
     if (advancing !== null) yield* advancing
     this.#readBytes = 0
     this.#commandBytes = 0
@@ -242,6 +256,8 @@ export class SessionMachine {
    * idle sessions expire whenever the next entry is applied.
    */
   nextDeadline(): number | null {
+    const { pending } = this.raise
+    if (pending !== null) return pending.clock === 'AgreedTime' ? this.#time : null
     return this.#inner.nextDeadline?.() ?? null
   }
 
@@ -347,6 +363,7 @@ export class SessionMachine {
     context: { index: Index; time: number },
     voters: Voters | undefined,
   ): Uint8Array | Steps<Uint8Array> {
+    if (this.raise.pending !== null && request.enables !== true) return OVERLOADED
     // Reads are executed in order and leave no trace in the state. A retried read runs again.
     if (request.readOnly === true) {
       const isEntryFull = this.#readBytes >= this.#limits.entryAnswerBytesMax
@@ -359,7 +376,11 @@ export class SessionMachine {
     this.#executedHere++
     const time = this.#time
     const { seq, ackedThrough } = request
-    if (request.enables === true) return this.#cluster.execute(request, voters)
+    if (request.enables === true) {
+      const raise = decodeRaiseCommand(request.command)
+      if (raise === null) return this.#cluster.execute(request, voters)
+      return this.#executeRaise(raise, context.index)
+    }
     if (request.session === 0) return this.#openSession(request, ordinal)
     // Check the owner, or anybody could guess a session id, use its seqs, and read its responses.
     if (!this.mayUse(request)) return EXPIRED
@@ -377,6 +398,18 @@ export class SessionMachine {
     const result = this.#steps.applyInSteps(request.command, signed)
     if (!ArrayBuffer.isView(result)) return this.#keepLater(session.id, seq, result)
     return this.#keep(session.id, seq, encodeOk(result))
+  }
+
+  #executeRaise(command: RaiseCommand, index: Index): Uint8Array {
+    if (command.type === 'RequireRaise') this.#cluster.requireRaise()
+    else this.#raiseTo(command.clockUs, index)
+    return DONE
+  }
+
+  /** Also raises the session ids, or a client of a lost session could share one with a new client. */
+  #raiseTo(clockUs: number, index: Index): void {
+    this.#cluster.raiseTo(clockUs, index)
+    this.#ordinal = Math.max(this.#ordinal, this.raise.raisedTo)
   }
 
   *#keepLater(session: number, seq: number, steps: Steps<Uint8Array>): Steps<Uint8Array> {

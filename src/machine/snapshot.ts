@@ -23,6 +23,13 @@ import { decodeLastChange, encodeLastChange, type LastAdminChange } from './admi
 import { FrameReader, FrameWriter } from './frames.js'
 import { versionTooOldMessage } from './identity.js'
 import type { MachineLimits } from './limits.js'
+import {
+  decodeRaiseState,
+  encodeRaiseState,
+  hasRaise,
+  NEVER_RAISED,
+  type RaiseState,
+} from './raise.js'
 import { SessionsReader, writeSessions } from './session-records.js'
 import { Sessions, type SessionsView } from './sessions.js'
 import { demand, demandBytes, type MachineSteps, NO_CHUNK, SnapshotError } from './state-machine.js'
@@ -43,6 +50,8 @@ const TALLY = 6
 const LAST_CHANGE = 7
 /** An optional frame, present for a custom machine with the feature `snapshotHashes`. */
 const STATE_HASH = 8
+/** An optional frame, present in a cluster that was restored or forced. */
+const RAISE = 9
 
 /** A snapshot's log position, and the replicated metadata at that position. */
 export interface SnapshotPosition {
@@ -56,6 +65,7 @@ export interface SnapshotPosition {
   readonly lastChange?: LastAdminChange | null
   /** The hash of the state that the chunks must restore. */
   readonly stateHash?: string | null
+  readonly raise?: RaiseState
 }
 
 export interface CapturedState {
@@ -127,6 +137,8 @@ function* writePieces(
   if (tally.ballots.size > 0) yield* frames.frame(TALLY, encodeTally(tally))
   if (lastChange !== null) yield* frames.frame(LAST_CHANGE, encodeLastChange(lastChange))
   if (stateHash !== null) yield* frames.frame(STATE_HASH, utf8Encode(stateHash))
+  const { raise = NEVER_RAISED } = place
+  if (hasRaise(raise)) yield* frames.frame(RAISE, encodeRaiseState(raise))
   for (const batch of writeSessions(view, snapshotBatchBytes)) yield* frames.frame(SESSIONS, batch)
   for (let next = first; next.done !== true; next = chunks.next()) {
     demandBytes(next.value, 'snapshot')
@@ -165,7 +177,10 @@ export function* readSnapshot(
   if (lastChange !== null) next = frames.next()
   const stateHash = next?.kind === STATE_HASH ? latin1Decode(next.payload) : null
   if (stateHash !== null) next = frames.next()
-  const place = { ...at, features, version, tally, lastChange, stateHash }
+  const raise = next?.kind === RAISE ? decodeRaiseState(next.payload) : NEVER_RAISED
+  demand(raise !== null, 'malformed record of the revision raise')
+  if (hasRaise(raise)) next = frames.next()
+  const place = { ...at, features, version, tally, lastChange, stateHash, raise }
   const sessions = new Sessions(limits)
   const reader = new SessionsReader(sessions, place.ordinal, place.time)
   for (; next !== null && next.kind === SESSIONS; next = frames.next()) {

@@ -137,6 +137,10 @@ export interface MachineSteps {
   mayUpgrade?(principal: Uint8Array): boolean
   /** Runs a quorum-signed admin change. Returns null, or the reason why it changed nothing. */
   administer?(change: UnsignedAdminChange): string | null
+  /** Absent if the state machine has no revisions. */
+  readonly revision?: number
+  /** Moves to a higher revision in the entry at `index`, and compacts the history up to it. */
+  raiseRevision?(revision: number, index: number): void
 }
 
 /** The maintenance that at least f+1 PBFT replicas have voted for. */

@@ -150,7 +150,7 @@ export async function startEmbeddedNode(
 
 function statusOf({ replica, protocol, members, status, data }: Node): QuorateNodeStatus {
   const archive = data.archiver?.status()
-  const { core, leader, term } = replica
+  const { core, leader, fencingTerm: term } = replica
   const appliedIndex = replica.appliedIndex()
   // Hash a custom state machine only on access, as it may have to read all of its state. The
   // key-value store keeps its hash up to date.

@@ -78,8 +78,8 @@ restore:
   at: ''
   revision: 0
   branch: ''
-  # Raises the revision, so that clients see none twice. 0 keeps the revision and the history.
-  bumpRevision: 1000000000
+  # The revision is raised to the clock, and at least by this number. 0 keeps the revisions and the history.
+  bumpRevision: null
 
 # Whether members run on different nodes and evenly over zones: required, preferred or none.
 spread:

@@ -100,7 +100,7 @@ function addInit(program: Command): void {
     )
     .option(
       '--restore-bump-revision <number>',
-      'increase the restored revision by this number, and compact the history',
+      'raise the restored revision at least by this number; 0 keeps the revisions and the history',
       number('--restore-bump-revision', 0, 2 ** 50),
     )
     .addOption(

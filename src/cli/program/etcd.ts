@@ -318,10 +318,10 @@ function addSnapshot(program: Command): void {
     )
     .option(
       '--bump-revision <n>',
-      'increase the revision by this number',
+      'raise the restored revision at least by this number; 0 keeps the revisions and the history',
       revision('--bump-revision'),
     )
-    .option('--mark-compacted', 'with --bump-revision: make clients restart their old watches')
+    .option('--mark-compacted', 'accepted as in etcdutl; the raise always compacts the history')
     .action(async (file, options, command: Command) => {
       const sourceOf = (name: string) => command.getOptionValueSource(name) ?? 'default'
       await (await import('../commands/snapshot-restore.js')).restore(file, options, sourceOf)

@@ -11,6 +11,7 @@ import { decodeFeatures } from '../../consensus/features.js'
 import { decodeKeyChange, kindOf } from '../../consensus/key-change.js'
 import { decodeVersion } from '../../consensus/machine-version.js'
 import { decodeVote } from '../../consensus/maintenance-vote.js'
+import { decodeRaiseCommand } from '../../consensus/raise-command.js'
 import * as etcd from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { decodeCall } from '../../machine/auth/caller.js'
 import type { AuthRequest } from '../../machine/auth/requests.js'
@@ -68,6 +69,9 @@ function ofCluster(command: Uint8Array): Operation {
     }
   const vote = decodeVote(command)
   if (vote !== null) return { name: 'Vote', fields: { [vote.subject]: vote.value } }
+  const raise = decodeRaiseCommand(command)
+  if (raise?.type === 'RequireRaise') return { name: 'RequireRevisionRaise' }
+  if (raise !== null) return { name: 'RaiseRevision', fields: { clockUs: raise.clockUs } }
   const version = decodeVersion(command)
   if (version !== null) return { name: 'RaiseMachineVersion', fields: { version } }
   const features = decodeFeatures(command)

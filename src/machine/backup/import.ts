@@ -28,13 +28,6 @@ import { readUsers } from './etcd-users.js'
 import { requireEtcd } from './summary.js'
 
 export interface ImportOptions {
-  /**
-   * Number to add to the revision, so that clients which have seen later revisions do not see them
-   * twice.
-   */
-  readonly bumpRevision?: number
-  /** Compacts all history, so that a watch that resumes at an old revision has to start again. */
-  readonly markCompacted?: boolean
   /** Also restores users and roles, and whether authentication is enabled. */
   readonly users?: boolean
   /** Starts the leases' TTLs at the restored cluster's first log entry instead of at time 0. */
@@ -62,18 +55,6 @@ export function importStore(file: BoltReader, options: ImportOptions = {}): Stor
     throw error
   }
   options.later?.(store)
-  return bumpAndCompact(store, options)
-}
-
-export function bumpAndCompact(
-  store: Store,
-  options: Pick<ImportOptions, 'bumpRevision' | 'markCompacted'>,
-): Store {
-  store.revision += options.bumpRevision ?? 0
-  if (options.markCompacted === true && store.revision > store.compactRevision) {
-    store.compact(store.revision)
-    while (store.collect(COLLECTED_AT_ONCE));
-  }
   return store
 }
 
@@ -87,8 +68,6 @@ export function originOf(file: BoltReader): string | null {
     if (latin1Decode(key) === CLUSTER_ID) return latin1Decode(value)
   return null
 }
-
-const COLLECTED_AT_ONCE = 100_000
 
 /** The results of a first pass over the file. Both maps have latin1 keys. */
 interface Survey {

@@ -8,6 +8,7 @@ import { DEADLINE_UNSET } from '../kv/leases.js'
 import { SnapshotView } from '../kv/snapshot.js'
 import type { Store } from '../kv/store.js'
 import { MACHINE_LIMITS } from '../limits.js'
+import { NEVER_RAISED, type PendingRaise } from '../raise.js'
 import { Sessions } from '../sessions.js'
 import { type SnapshotPosition, writeSnapshot } from '../snapshot.js'
 import { NO_VOTES } from '../tally.js'
@@ -27,8 +28,10 @@ export function machineSnapshot(
   store: Store,
   index: Index,
   features: Features = featuresNeededBy(store),
+  pending: PendingRaise | null = null,
 ): IterableIterator<Uint8Array> {
-  const place = { appliedIndex: index, time: 0, ordinal: ordinalOf(store.hash()), features }
+  const raise = { ...NEVER_RAISED, pending }
+  const place = { appliedIndex: index, time: 0, ordinal: ordinalOf(store.hash()), features, raise }
   return withoutSessions(place, new SnapshotView(store, () => {}, features))
 }
 
@@ -36,10 +39,12 @@ export function machineSnapshot(
 export function customMachineSnapshot(
   { clusterId, place, chunks }: MachineBackup,
   index: Index,
+  pending: PendingRaise | null = null,
 ): IterableIterator<Uint8Array> {
+  const raise = { ...(place.raise ?? NEVER_RAISED), pending }
   const hasher = new Hasher().begin(0).bytes(utf8Encode(clusterId)).number(place.ordinal)
   const ordinal = ordinalOf(hasher.finish().hex())
-  const first = { appliedIndex: index, ordinal, tally: NO_VOTES, lastChange: null }
+  const first = { appliedIndex: index, ordinal, tally: NO_VOTES, lastChange: null, raise }
   return withoutSessions({ ...place, ...first }, chunks)
 }
 

@@ -77,6 +77,15 @@ export class FrozenStore {
     return mergeSorted(this.#leases, byId)
   }
 
+  /** Opens the closed view again. Returns false if its versions may have been collected. */
+  reopen(): boolean {
+    if (!this.#open && this.#store.oldestKept <= this.compactRevision) {
+      this.#store.pin(this.compactRevision)
+      this.#open = true
+    }
+    return this.#open
+  }
+
   close(): void {
     if (this.#open) this.#store.unpin(this.compactRevision)
     this.#open = false

@@ -65,6 +65,8 @@ export interface StoreFollower {
   begins(store: Store): void
   /** Called after each command that may have changed users or roles. */
   commanded(): void
+  /** Called after the entry at `index` has raised the revision `from`. */
+  raised(from: number, index: number): void
 }
 
 /** The read-only view of users and roles that code outside the machine gets. */
@@ -306,6 +308,17 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
     // Request one snapshot per compaction at most: a faulty replica could raise the vote in steps.
     if (snapshotAfter > Math.max(0, store.space.snapshotAsked?.compactRevision ?? 0))
       store.space.snapshotAsked = { index: context.index, compactRevision: store.compactRevision }
+  }
+
+  raiseRevision(revision: number, index: number): void {
+    const store = this.#store
+    const from = store.revision
+    this.#listener?.compacting?.(revision)
+    store.revision = revision
+    store.compact(revision)
+    this.#follower?.raised(from, index)
+    this.#listener?.compacted?.()
+    this.#listener?.changed()
   }
 
   #applied(revisionBefore: number): void {

@@ -32,6 +32,7 @@ export class StateHistory {
         this.#watch(store)
       },
       commanded: () => other?.commanded(),
+      raised: (from, index) => other?.raised(from, index),
     })
     follow(watching())
     machine.follow = (other) => follow(watching(other))

@@ -101,7 +101,7 @@ export class AutoJoinMachines {
       secret: at.config.peerAuth.secret,
       way: { network: cluster.networkOf('operator') },
       endpoints: [`${at.machine}:${PEER_PORT}`],
-      ...{ restoreFrom: '', bumpRevision: 0, timeoutMs },
+      ...{ restoreFrom: '', timeoutMs },
     }).catch((error: unknown) => {
       if (!(error instanceof NodeError)) throw error
       return { outcome: null, message: error.message }

@@ -25,7 +25,7 @@ export class BranchTracker {
   /** True if this leader could continue none of the archive's histories, and began a new one. */
   isFork = false
   /** True if this leader continues an archived history from which its cluster was restored. */
-  #isRestored = false
+  isRestored = false
   /** For each ancestor branch, the sequence number of its last restore point in this history. */
   #ancestors = new Map<string, number>()
   #since = { since: 0, sinceRevision: 0 }
@@ -54,7 +54,7 @@ export class BranchTracker {
 
   /** True if a restored cluster has other members, which may not know the restore point. */
   get isRestoredWithPeers(): boolean {
-    return this.#isRestored && membersOf(this.#context.node).length > 1
+    return this.isRestored && membersOf(this.#context.node).length > 1
   }
 
   /**
@@ -83,7 +83,7 @@ export class BranchTracker {
     const { sequence, index } = lineage.head
     this.#parent = { id: lineage.branch.id, sequence, index, restored }
     this.#ancestors = new Map(lineage.ranges.map((one) => [one.branch.id, one.sequence]))
-    this.#isRestored = !isOwn
+    this.isRestored = !isOwn
   }
 
   observe({ lineages }: ArchiveListing, ownLineage: Lineage | undefined): void {

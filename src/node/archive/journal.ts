@@ -5,6 +5,7 @@
  */
 import { present } from '../../base/assert.js'
 import type { Entry } from '../../consensus/contract.js'
+import { FrozenStore } from '../../machine/kv/frozen.js'
 import type { KvMachine, StoreFollower } from '../../machine/kv/kv-machine.js'
 import type { Store } from '../../machine/kv/store.js'
 import type { Clock } from '../../replica/surroundings.js'
@@ -53,6 +54,14 @@ export interface ChangeBatch {
   metadataChanges: RecordedChange[]
 }
 
+/** A revision raise. No piece can hold that jump, so the archive gets a backup of its result. */
+export interface RecordedRaise {
+  readonly from: number
+  readonly to: Pick<RestorePoint, 'index' | 'revision' | 'hash'>
+  /** The store just after the raise. It is closed except during its upload. */
+  readonly state: FrozenStore
+}
+
 export function storeHashAt(store: Store, { revision, metadataHash }: State): string {
   const halves = [present(store.versions.liveSumAt?.(revision)), metadataHash]
   return halves.map((half) => (half >>> 0).toString(16).padStart(8, '0')).join('')
@@ -70,6 +79,7 @@ export class Journal implements StoreFollower {
   /** The lease and user changes made by the log entry that is being applied. */
   #noted: RecordedChange[] = []
   #pinned = 0
+  #raise: RecordedRaise | null = null
   readonly #clock: Pick<Clock, 'now' | 'wall'>
   readonly #replayedThrough: number
 
@@ -100,6 +110,7 @@ export class Journal implements StoreFollower {
       this.#note(ttl === null ? { type: 'End', id } : { type: 'Grant', id, ttl })
     this.#pinned = store.compactRevision
     store.pin(this.#pinned)
+    this.#raise = null
     this.clear()
   }
 
@@ -108,10 +119,29 @@ export class Journal implements StoreFollower {
     if (this.#metadata.differs(auth)) this.#note(this.#metadata.changeTo(auth.records()))
   }
 
+  raised(from: number, index: number): void {
+    const state = new FrozenStore(this.store)
+    state.close()
+    this.#raise = { from, to: { ...this.state, index }, state }
+    this.#open = null
+  }
+
+  /** Returns the raise between this restore point and the store's current state, or null. */
+  raiseAfter({ revision }: RestorePoint): RecordedRaise | null {
+    return revision < (this.#raise?.to.revision ?? 0) ? this.#raise : null
+  }
+
+  /** Returns the raise that directly follows this restore point, or null. Requires `seek`. */
+  raiseAt(point: RestorePoint): RecordedRaise | null {
+    const raise = this.raiseAfter(point)
+    if (raise?.from !== point.revision) return null
+    return (this.first?.revision ?? Number.POSITIVE_INFINITY) > raise.from ? raise : null
+  }
+
   applied({ index, time: agreedTime }: Pick<Entry, 'index' | 'time'>): void {
     const { revision, compactRevision } = this.store
     const before = this.#batches.at(-1) ?? this.#base
-    if (revision === before.revision && this.#noted.length === 0) return
+    if (revision === this.#afterRaise(before.revision) && this.#noted.length === 0) return
     const time = this.#clock.wall()
     const type = index <= this.#replayedThrough ? 'Late' : 'Exact'
     let batch = this.#open
@@ -148,8 +178,11 @@ export class Journal implements StoreFollower {
   }
 
   /** Whether the store once had this restore point's keys. Null if its history is too short. */
-  hasHad({ revision, hash }: RestorePoint): boolean | null {
-    if (revision > this.store.revision) return false
+  hasHad(point: RestorePoint): boolean | null {
+    const { hash } = point
+    const isSkipped = point.revision > (this.raiseAfter(point)?.from ?? Number.POSITIVE_INFINITY)
+    const revision = this.#afterRaise(point.revision)
+    if (isSkipped || revision > this.store.revision) return false
     if (revision < this.store.oldestKept) return null
     return storeHashAt(this.store, { revision, metadataHash: 0 }).slice(0, 8) === hash.slice(0, 8)
   }
@@ -189,11 +222,18 @@ export class Journal implements StoreFollower {
     return true
   }
 
-  /** Closes and returns the oldest batches of changes. `isAll` is true if no others remain. */
-  take(batchesMax: number): { batches: ChangeBatch[]; isAll: boolean } {
-    const isAll = this.#batches.length <= batchesMax
+  /**
+   * Closes and returns the oldest batches of changes after `head`, up to a raise. `isAll` is true if
+   * they lead to the current state.
+   */
+  take(head: RestorePoint, batchesMax: number): { batches: ChangeBatch[]; isAll: boolean } {
+    const raise = this.raiseAfter(head)
+    const batches = this.#batches
+      .slice(0, batchesMax)
+      .filter(({ revision }) => raise === null || revision <= raise.from)
+    const isAll = raise === null && batches.length === this.#batches.length
     if (isAll) this.#open = null
-    return { batches: this.#batches.slice(0, batchesMax), isAll }
+    return { batches, isAll }
   }
 
   /**
@@ -223,11 +263,17 @@ export class Journal implements StoreFollower {
 
   /** Protects changes after `since` (monotonic ms) from garbage collection, even if compacted. */
   holdSince(since: number): void {
-    const { revision } = this.#batches.findLast(({ beganAt }) => beganAt <= since) ?? this.#base
+    const last = this.#batches.findLast(({ beganAt }) => beganAt <= since) ?? this.#base
+    const revision = this.#afterRaise(last.revision)
     if (revision <= this.#pinned) return
     this.store.pin(revision)
     this.store.unpin(this.#pinned)
     this.#pinned = revision
+  }
+
+  /** Maps the last revision before a raise to the first one after it, which has the same keys. */
+  #afterRaise(revision: number): number {
+    return revision === this.#raise?.from ? this.#raise.to.revision : revision
   }
 
   #newBatch(type: ChangeBatch['type'], index: number, agreedTime: number): ChangeBatch {

@@ -32,6 +32,8 @@ export type RestoreSource = { readonly objects: ObjectStore } & (
       readonly type: 'Archive'
       readonly lineage: Lineage
       readonly chain: RestoreChain
+      /** The highest revision of any branch, also of undone and forked ones. */
+      readonly highestRevision: number
       readonly backup: ListedObject
     }
   | { readonly type: 'Backup'; readonly backup: ListedObject }
@@ -93,7 +95,9 @@ export async function findRestoreSource(
         `${objects.url}: ${orphanedBranchText(orphan)}; the last restorable point before it is ${pointText(head)}`,
       )
     const chain = await chainTo(objects, lineage, wanted)
-    return { type: 'Archive', objects, lineage, chain, backup: chain.backup }
+    const points = [...found.heads.values(), ...found.backups]
+    const highestRevision = points.reduce((most, one) => Math.max(most, one?.revision ?? 0), 0)
+    return { type: 'Archive', objects, lineage, chain, highestRevision, backup: chain.backup }
   }
   const backup = (await datedBackupsIn(objects)).at(-1)
   if (backup !== undefined) return { type: 'Backup', objects, backup }

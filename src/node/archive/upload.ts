@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto'
 import { present } from '../../base/assert.js'
 import { exportStore } from '../../machine/backup/export.js'
 import { exportMachine } from '../../machine/backup/own-machine.js'
+import type { FrozenStore } from '../../machine/kv/frozen.js'
 import type { BackupSteps } from '../../server/etcd/backups.js'
 import type { Node } from '../node.js'
 
@@ -17,13 +18,10 @@ export interface CapturedState {
   close(): void
 }
 
-export function captureState({ replica, members }: Node): CapturedState {
+export function captureState(node: Node): CapturedState {
+  const { replica, members } = node
   const { clusterId } = members
-  if (replica.kv !== null) {
-    const frozen = replica.kv.freeze()
-    const origin = { clusterId, appliedIndex: replica.appliedIndex(), term: replica.term }
-    return { steps: exportStore(frozen, origin), close: () => frozen.close() }
-  }
+  if (replica.kv !== null) return capturedStore(node, replica.kv.freeze(), replica.appliedIndex())
   const steps = exportMachine(replica.machine, clusterId)
   // Advance the generator now, because its first step takes the snapshot.
   const first = present(steps.next().value)
@@ -32,6 +30,15 @@ export function captureState({ replica, members }: Node): CapturedState {
     return yield* steps
   }
   return { steps: all(), close: () => void steps.return(undefined) }
+}
+
+export function capturedStore(
+  { replica, members }: Node,
+  frozen: FrozenStore,
+  appliedIndex: number,
+): CapturedState {
+  const origin = { clusterId: members.clusterId, appliedIndex, term: replica.term }
+  return { steps: exportStore(frozen, origin), close: () => frozen.close() }
 }
 
 /** Yields a backup's chunks, then its checksum. Yields null where the caller may pause. */

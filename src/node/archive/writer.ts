@@ -3,7 +3,7 @@ import type { ArchiveConfig } from '../config.js'
 import type { Node } from '../node.js'
 import { confirmQuorum } from '../requests/health.js'
 import { BranchTracker, shortDigest } from './ancestry.js'
-import { type ChangeBatch, type Journal, storeHashAt } from './journal.js'
+import { type ChangeBatch, type Journal, type RecordedRaise, storeHashAt } from './journal.js'
 import {
   type Branch,
   backupName,
@@ -21,6 +21,7 @@ import type { ArchiveListing } from './survey.js'
 import {
   backupChunks,
   type CapturedState,
+  capturedStore,
   captureState,
   timeSliced,
   UploadInterruptedError,
@@ -114,10 +115,22 @@ export class ArchiveWriter {
     return (this.head?.sequence ?? 0) > (branch?.parent?.sequence ?? 0) ? branch : null
   }
 
+  /**
+   * Whether the archive lacks changes. A restored cluster uploads its raise only with its first
+   * change, because members that start late must find the same newest state as the others.
+   */
   get hasChanges(): boolean {
     const { journal } = this.#context
     if (journal === null || this.head === null) return false
-    return this.#piece !== null || !journal.seek(this.head) || journal.first !== undefined
+    if (this.#piece !== null || !journal.seek(this.head) || journal.first !== undefined) return true
+    return !this.ancestry.isRestored && journal.raiseAfter(this.head) !== null
+  }
+
+  /** The store's newest revision whose data the archive has, or 0. */
+  get archivedRevision(): number {
+    const { head } = this
+    if (head === null) return 0
+    return this.#context.journal?.raiseAt(head)?.to.revision ?? head.revision
   }
 
   /** When the oldest change in the current incremental upload was applied (monotonic ms). */
@@ -241,9 +254,14 @@ export class ArchiveWriter {
     try {
       if (this.#piece === null) {
         this.#index = node.replica.appliedIndex()
-        if (head.revision + 1 < journal.store.oldestKept) throw new HistoryCompactedError()
-        const taken = journal.seek(head)
-          ? journal.take(PIECE_BATCHES_MAX)
+        const isRecorded = journal.seek(head)
+        const raise = isRecorded ? journal.raiseAt(head) : null
+        if (raise !== null) return await this.#saveRaise(raise, head)
+        const mayBridge = journal.raiseAfter(head) === null
+        if (head.revision + 1 < journal.store.oldestKept || !(isRecorded || mayBridge))
+          throw new HistoryCompactedError()
+        const taken = isRecorded
+          ? journal.take(head, PIECE_BATCHES_MAX)
           : { batches: [journal.bridge(this.#index)], isAll: true }
         this.#piece = this.#pieceOf(taken.batches, head)
         isAll = taken.isAll
@@ -274,6 +292,18 @@ export class ArchiveWriter {
       this.#context.skipped(head)
       return true
     }
+  }
+
+  /**
+   * Saves the store as it was just after a raise. The backup gets the time of `head`, which has the
+   * same data, so that every time in between can be restored. Throws HistoryCompactedError.
+   */
+  async #saveRaise({ to, state }: RecordedRaise, head: RestorePoint): Promise<true> {
+    if (!state.reopen()) throw new HistoryCompactedError()
+    const point = { ...to, sequence: ++this.#sequence, time: head.time }
+    await this.#saveBackup(point, capturedStore(this.#context.node, state, to.index))
+    this.head = point
+    return true
   }
 
   /** Checks with one or two listings whether another writer may have changed the archive. */

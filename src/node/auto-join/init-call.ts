@@ -24,7 +24,6 @@ export const NO_GRANT: BootstrapGrant = {
   ticket: EMPTY,
   restores: false,
   restoreFrom: '',
-  bumpRevision: 0,
 }
 
 export const EMPTY_INIT_STATE: InitState = {

@@ -1,6 +1,6 @@
 /** A node's automatic maintenance of its data, with or without a client port. */
 
-import { releaseOf, unsupportedFeatures } from '../../consensus/features.js'
+import { featureSet, releaseOf, unsupportedFeatures } from '../../consensus/features.js'
 import type { ConfirmedBackups } from '../../server/confirmed-backups.js'
 import type { Backups } from '../../server/etcd/backups.js'
 import type { Wal } from '../../wal/wal.js'
@@ -80,10 +80,10 @@ export class DataMaintenance {
    */
   recordFeatures(): void {
     const { dataDir, communicator, replica, log, life } = this.#node
-    const { features } = replica.machine
     // After a restart, the machine has fewer features until the log is replayed.
-    if (unsupportedFeatures(features, dataDir.identity.features).size === 0) return
+    if (unsupportedFeatures(replica.machine.features, dataDir.identity.features).size === 0) return
     const { starts, features: before } = dataDir.identity
+    const features = featureSet([...before, ...replica.machine.features])
     const has = starts === 1 && before.size === 0 ? 'uses the features of' : 'was upgraded to'
     log.info({ features: [...features] }, `the cluster ${has} ${releaseOf(features)}`)
     communicator.setFeatures(features)

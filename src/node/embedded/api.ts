@@ -11,7 +11,10 @@ export interface QuorateNodeStatus {
    * example `primary` or `backup`.
    */
   readonly role: string
-  /** The Raft term or PBFT view. It increases with each leader change. */
+  /**
+   * The Raft term or PBFT view, plus the clock in microseconds at the last restore or forced
+   * cluster. It increases with each leader change.
+   */
   readonly term: number
   /** The name of the leader or primary, or null if this node knows none. */
   readonly leader: string | null
@@ -82,7 +85,7 @@ export interface QuorateNode {
 
 /**
  * The work that `whileLeading` runs on the leader. `signal` aborts when the node stops leading.
- * `term` is higher for each later leader.
+ * `term` is higher for each later leader, also after a restore.
  */
 export type LeaderTask = (signal: AbortSignal, tenure: { readonly term: number }) => unknown
 

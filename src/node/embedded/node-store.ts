@@ -43,9 +43,9 @@ export class NodeStore implements OwnStore {
    * those commits, as a learner may already have applied them and served a read.
    */
   get isCurrent(): boolean {
-    const { replica } = this.#node
+    const { replica, requests } = this.#node
     const { core } = replica
-    if (core?.role !== 'leader' || this.#user !== null) return false
+    if (core?.role !== 'leader' || this.#user !== null || requests.raise.isPending) return false
     const { voters, votersOutgoing } = core.configuration
     return (
       voters.length === 1 &&

@@ -1,13 +1,15 @@
 /**
  * `--force-new-cluster`: recovers from the permanent loss of a majority. One surviving member
- * starts a new cluster with its data. Its log gets one more entry, which makes it the only member.
- * Its directory gets a new cluster id, so that members of the old cluster are rejected.
+ * starts a new cluster with its data. Its log gets two more entries, which require a revision raise
+ * and make it the only member. Its directory gets a new cluster id, so that members of the old
+ * cluster are rejected.
  */
 import { randomBytes } from 'node:crypto'
 import { type Log, SILENT } from '../../base/log.js'
 import type { Member } from '../../consensus/contract.js'
 import { protocols } from '../../consensus/protocols.js'
 import { DEFAULT_OPTIONS, soleMemberRecords, type WalRecord } from '../../consensus/raft/index.js'
+import { raiseRequest } from '../../consensus/raise-command.js'
 import { dataRefused } from '../../replica/errors.js'
 import type { Storage } from '../../replica/storage.js'
 import { etcdIds } from '../../server/etcd/ids.js'
@@ -26,6 +28,7 @@ import type { Disk } from '../host/disk.js'
 import { Lifecycle } from '../life.js'
 import { etcdMembers } from '../members/etcd-ids.js'
 import { raftOf } from '../protocols/raft.js'
+import { clockError } from '../requests/revision-raise.js'
 import { warnApplication, withOptionNames } from '../rules/option-check.js'
 
 const CLUSTER_ID_BYTES = 8
@@ -67,19 +70,27 @@ async function beginAlone(
     else log.warn({ cluster: before.id }, text)
     return await readMembers(path, disk)
   }
+  // The revision is known only after the log is applied, so the running node checks again.
+  const wrongClock = clockError(life.clock.wall(), { clock: 'Command', revisionMin: 0 }, 0)
+  if (wrongClock !== null) {
+    await dataDir.uncount()
+    throw wrongClock
+  }
   const consensus = raftOf(config)
   const graceMs = () => CLOSE_MS_MAX
   const storage = await openFiles({ config, consensus, dataDir, log, life, graceMs })
   const self = await memberIn(storage, config, log)
-  // An interrupted attempt is resumed with the same cluster id. Appending the membership entry a
-  // second time is harmless.
+  // An interrupted attempt is resumed with the same cluster id. Appending the entries a second time
+  // is harmless.
   const newCluster: NewCluster = before ?? {
     id: randomBytes(CLUSTER_ID_BYTES).toString('hex'),
     isComplete: false,
     follows: last?.id,
   }
   await dataDir.setNewCluster(newCluster)
-  await append(storage, self)
+  const added = forcingRecords(storage, self)
+  await dataDir.setRaiseAfter(protocols.raft.lastIndexOf(added))
+  await append(storage, self, added)
   const found = rememberedOf(config, self, newCluster)
   if (!(await writeMembers(path, found, disk)))
     throw dataRefused(`${path}: no space left on the disk`)
@@ -120,11 +131,20 @@ async function memberIn(
   return { ...known, details: { name, peerUrls, promotes: false, replaces: null } }
 }
 
-/** Appends an entry that makes `member` the only member, and resolves once it is synced. */
-function append({ records, wal }: Storage<WalRecord>, member: Member): Promise<void> {
+function forcingRecords({ records }: Storage<WalRecord>, member: Member): WalRecord[] {
+  const self = { id: member.id, seed: 1, incarnation: 1 }
+  const { state } = protocols.raft.recover(records, self, DEFAULT_OPTIONS).core
+  return soleMemberRecords(state, member, [raiseRequest({ type: 'RequireRaise' }, 1)])
+}
+
+/** Appends the records to the log of `member`, and resolves once they are synced. */
+function append(
+  { records, wal }: Storage<WalRecord>,
+  member: Member,
+  added: readonly WalRecord[],
+): Promise<void> {
   const { recover, encodeRecords, lastIndexOf } = protocols.raft
   const self = { id: member.id, seed: 1, incarnation: 1 }
-  const added = soleMemberRecords(recover(records, self, DEFAULT_OPTIONS).core.state, member)
   const { core } = recover([...records, ...added], self, DEFAULT_OPTIONS)
   wal.append(wal.lastBatch + 1, encodeRecords(added), {
     lastIndex: lastIndexOf(added),

@@ -7,6 +7,7 @@ import {
   isArchived,
   loadBackupState,
   type RestoreOptions,
+  raiseOf,
   requireNoRestoreTarget,
   withBackup,
 } from '../restore/restore.js'
@@ -29,7 +30,8 @@ export async function restoreMember(
   const state = await withBackup(path, options, (backup) =>
     loadBackupState(backup, target, options),
   )
+  const raise = raiseOf(state, target, options)
   await options.beforeWriting?.()
-  await writeRestored(state, target)
+  await writeRestored(state, { ...target, raise })
   return state
 }

@@ -25,7 +25,7 @@ data:
   {{- with $.Values.restore.branch }}
   QUORATE_RESTORE_BRANCH: {{ quote . }}
   {{- end }}
-  {{- with int64 $.Values.restore.bumpRevision }}
-  QUORATE_RESTORE_BUMP_REVISION: {{ quote . }}
+  {{- if not (kindIs "invalid" $.Values.restore.bumpRevision) }}
+  QUORATE_RESTORE_BUMP_REVISION: {{ int64 $.Values.restore.bumpRevision | quote }}
   {{- end }}
   {{- end }}

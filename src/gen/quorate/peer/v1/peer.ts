@@ -132,7 +132,10 @@ export interface InitRequest {
   restores: boolean;
   /** A path on the node whose name sorts first. Empty: the one in its settings. */
   restoreFrom: string;
-  bumpRevision: number;
+  /** The least increase of the revision; 0 keeps the revisions. Absent: the node's own setting. */
+  bumpRevision?:
+    | number
+    | undefined;
   /** Random. The answer is for this request only. */
   nonce: Uint8Array;
   /** Where members share a secret: a MAC over the rest of this message. */
@@ -823,7 +826,7 @@ function createBaseInitRequest(): InitRequest {
     ticket: new Uint8Array(0),
     restores: false,
     restoreFrom: "",
-    bumpRevision: 0,
+    bumpRevision: undefined,
     nonce: new Uint8Array(0),
     proof: new Uint8Array(0),
   };
@@ -840,7 +843,7 @@ export const InitRequest: MessageFns<InitRequest> = {
     if (message.restoreFrom !== "") {
       writer.uint32(26).string(message.restoreFrom);
     }
-    if (message.bumpRevision !== 0) {
+    if (message.bumpRevision !== undefined) {
       writer.uint32(32).uint64(message.bumpRevision);
     }
     if (message.nonce.length !== 0) {
