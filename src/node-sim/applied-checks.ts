@@ -48,6 +48,7 @@ export function appliedChecks(
       'way-on': saw('fork-ended', 'undo-refused'),
       'few-requests': saw('requests-counted'),
     }
+  if (load === 'restores') return { 'one-state': saw('restored', 'forced') }
   if (load === 'quota' || load === 'votes') return { 'no-space': saw('no-space') }
   if (load === 'adversary') return { rights: saw('mutated-Forward', 'mutated-PrePrepare') }
   if (load === 'shared-watches') return { watch: saw('slow-watch-recreated', 'watch-compacted') }

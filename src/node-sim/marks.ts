@@ -157,6 +157,18 @@ export const RAFT_SHARED_WATCHES_MARKS = {
   'watch-stream-added': 'a new token needed a further stream',
 } as const
 
+export const RESTORES_MARKS = {
+  restored: 'all members were restored from a backup',
+  'restored-again': 'the same backup was restored once more',
+  'raise-interrupted': 'a member crashed before it had applied the raise',
+  'watch-ended-by-restore': 'a watch reported the compaction of a raise',
+} as const
+
+export const RAFT_RESTORES_MARKS = {
+  ...RESTORES_MARKS,
+  forced: 'one member was forced to continue alone',
+} as const
+
 export const VOTES_MARKS = {
   'no-space': RAFT_NODE_MARKS['no-space'],
   'drained-by-retention': 'replicas with a retention gave a full store its space back',
@@ -221,6 +233,7 @@ export type NodeMark =
   | keyof typeof VOTES_MARKS
   | keyof typeof RAFT_SHARED_WATCHES_MARKS
   | keyof typeof WRITERS_MARKS
+  | keyof typeof RAFT_RESTORES_MARKS
   | keyof typeof ARCHIVE_MARKS
   | keyof typeof MOVES_MARKS
   | keyof typeof AUTO_JOIN_MARKS

@@ -27,6 +27,7 @@ export const AUTO_JOIN = 'auto-join'
 export const MOVES = 'moves'
 export const ARCHIVE = 'archive'
 export const SECOND_WRITER = 'second-writer'
+export const RESTORES = 'restores'
 export const FALSE_VOTES = 'false-votes'
 /** The fault name that selects the workload of shared-watches.ts. */
 export const SHARED_WATCHES = 'shared-watches'
@@ -49,6 +50,7 @@ export interface Plan {
    * keys, leases and users. `writers`: single nodes share an archive. `votes`: false maintenance
    * votes. `adversary`: mutated messages. `starvation`: faulty replicas delay and flood. `overload`
    * and `cpu-overload`: saturated links, disks or CPUs. `costly-reads`: callers abandon long reads.
+   * `restores`: an operator restores and forces the cluster.
    */
   readonly load:
     | 'mixed'
@@ -63,6 +65,7 @@ export interface Plan {
     | 'sparse'
     | 'archive'
     | 'writers'
+    | 'restores'
     | 'votes'
     | 'shared-watches'
     | 'adversary'
@@ -207,6 +210,11 @@ export function withArchive(plan: Plan, random: RandomState, nodes: number | nul
     changesMembers: false,
     nameLength: 0,
   }
+}
+
+export function withRestores(plan: Plan, random: RandomState, nodes: number | null): Plan {
+  const usual = withArchive(plan, random, nodes ?? pick(random, [1, 3, 3]))
+  return { ...usual, load: 'restores', tokens: null, lateMsMax: 0 }
 }
 
 /** Plans `second-writer`, which creates its own nodes and faults. Long ticks make waiting cheap. */

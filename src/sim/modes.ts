@@ -22,6 +22,7 @@ const DEPLOYS = [
 ]
 
 const ARCHIVE = ['archive', 'kill', 'power-loss', 'stop', 'suspend', 'partition', 'slow-disk']
+const RESTORES = ['restores', 'kill', 'power-loss', 'stop', 'suspend', 'partition', 'slow-disk']
 const WATCHES = [
   'shared-watches',
   'kill',
@@ -91,6 +92,7 @@ const TABLE = {
   },
   'raft-archive': { ...RAFT_NODES, forMs: 12_000, faults: ARCHIVE },
   'raft-writers': { ...RAFT_NODES, forMs: 30_000, faults: ['second-writer'] },
+  'raft-restores': { ...RAFT_NODES, forMs: 20_000, faults: RESTORES },
   'raft-tables': { ...RAFT_NODES, tables: true, forMs: 10_000 },
   'raft-progress': { ...RAFT_NODES, tables: true, progress: true, forMs: 5_000 },
   'raft-reads': { ...RAFT_NODES, tables: true, reads: true, forMs: 5_000 },
@@ -115,6 +117,7 @@ const TABLE = {
   'pbft-progress': { ...PBFT, wholeNodes: true, tables: true, progress: true, forMs: 5_000 },
   'pbft-votes': { ...PBFT, wholeNodes: true, forMs: 15_000, faults: VOTES },
   'pbft-adversary': { ...PBFT, wholeNodes: true, forMs: 8_000, faults: ADVERSARY },
+  'pbft-restores': { ...PBFT, wholeNodes: true, forMs: 12_000, faults: RESTORES },
   'pbft-deploys': { ...PBFT, wholeNodes: true, forMs: 8_000, faults: DEPLOYS },
   'pbft-overload': { ...PBFT, wholeNodes: true, forMs: 12_000, faults: ['overload'] },
   'pbft-cpu-overload': { ...PBFT, wholeNodes: true, forMs: 5_000, faults: ['cpu-overload'] },

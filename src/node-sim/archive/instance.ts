@@ -7,7 +7,7 @@ import { Client } from '../../client/client.js'
 import { EtcdClient } from '../../client/etcd/client.js'
 import { clusterIdOf } from '../../crypto/cluster-id.js'
 import type { Problem } from '../../gen/quorate/v1/quorate.js'
-import { isMachineBackup, type MachineBackup } from '../../machine/backup/own-machine.js'
+import type { MachineBackup } from '../../machine/backup/own-machine.js'
 import type { Store } from '../../machine/kv/store.js'
 import type { ObjectStore } from '../../node/archive/objects.js'
 import { type RebuiltState, rebuildState } from '../../node/archive/restore.js'
@@ -16,13 +16,13 @@ import type { ArchiveConfig, RestoreConfig } from '../../node/config.js'
 import { type RestoreDestination, writeDirectoryFiles } from '../../node/restore/data-dir.js'
 import { restoreOf } from '../../node/rules/archive.js'
 import type { RawSettings } from '../../node/rules/raw-settings.js'
+import { openedBackup } from '../backups.js'
 import { attempt, type Cluster, DATA_DIR } from '../cluster.js'
 import { Journal } from '../journal.js'
 import { type Member, PEER_PORT } from '../member.js'
 import { BUCKET_URL, type SimBucket } from './bucket.js'
 import { describeStore } from './state-history.js'
 
-const SUM_BYTES = 32
 const NAME = 'n1'
 const TOKEN = 'writers'
 const TARGET: RestoreDestination = {
@@ -162,13 +162,7 @@ export async function restoreIn(
 ): Promise<RebuiltState | null> {
   const source = await findRestoreSource(objects, from.wanted ?? {})
   if (source.type === 'Empty') return null
-  const bytes = await objects.get(source.backup.name, 0, source.backup.bytes - SUM_BYTES)
-  const read = (at: number, length: number) => bytes.subarray(at, at + length)
-  const backup = {
-    file: { bytes: bytes.length, read },
-    isOfStore: !isMachineBackup(bytes),
-    close() {},
-  }
+  const backup = openedBackup(await objects.get(source.backup.name, 0, source.backup.bytes))
   return rebuildState(source, backup, TARGET, { ...from, warn() {} })
 }
 
