@@ -106,18 +106,13 @@ const CHECKS = {
   },
 
   async 'names the cause, writes on, and begins no empty store'() {
-    const shifted = `const D = Date; globalThis.Date = class extends D {
-      constructor(...given) { super(...(given.length ? given : [D.now() + 36e5])) }
-      static now() { return D.now() + 36e5 } }`
     const cases = [
       [{ AWS_SECRET_ACCESS_KEY: 'wrong-secret' }, /the secret key does not match/],
       [{ AWS_ACCESS_KEY_ID: 'wrong-id' }, /does not know the access key/],
       [{ AWS_ACCESS_KEY_ID: '' }, /there are no credentials/],
       [{ BUCKET: 'absent' }, /has no bucket absent/],
-      [{ SHIFTED: '1' }, /clock of this machine is 60 minutes ahead/],
     ]
-    const program = `if (process.env.SHIFTED) { ${shifted} }
-      const { createNode } = await import('quorate')
+    const program = `const { createNode } = await import('quorate')
       const archive = 's3://' + (process.env.BUCKET ?? 'bucket') + '/causes'
       const options = { dataDir: process.argv[1], archive }
       await createNode({ ...options, restoreFrom: archive }).catch((e) => console.log('refused', e.stack))
@@ -134,6 +129,29 @@ const CHECKS = {
       for (const secret of ['wrong-secret', 'wrong-id', ...Object.values(KEYS)])
         assert(!text.includes(secret))
     }
+  },
+
+  async 'names a wrong clock, and restores once it is set'() {
+    const program = `let shift = 36e5
+      const D = Date
+      globalThis.Date = class extends D {
+        constructor(...given) { super(...(given.length ? given : [D.now() + shift])) }
+        static now() { return D.now() + shift }
+      }
+      const info = ({ progress }) => {
+        if (progress === undefined) return
+        console.log(progress)
+        shift = 0
+      }
+      const { createNode } = await import('quorate')
+      const archive = 's3://bucket/clock'
+      const log = { info, warn() {}, error() {} }
+      const node = await createNode({ dataDir: process.argv[1], archive, restoreFrom: archive, log })
+      await node.client.put('key', 'value')
+      await node.close()`
+    const { code, text } = await node(['--input-type=module', '-e', program, newDirectory()])
+    assert.equal(code, 0, text)
+    assert.match(text, /clock of this machine is 60 minutes ahead/)
   },
 
   async 'a script on a shared directory ends by itself, and comes back without its disk'() {
