@@ -6,8 +6,9 @@ import { BoltReader } from '../../machine/backup/bolt-reader.js'
 import type { Store } from '../../machine/kv/store.js'
 import { NodeError } from '../../replica/errors.js'
 import { check, Violation } from '../../sim/checkers/violation.js'
-// Preload the module that nodes import lazily, as run.ts does.
+// Preload the modules that nodes import lazily, as run.ts does.
 import '../../node/archive/archiver.js'
+import '../../node/archive/start-check.js'
 import type { ObjectStore } from '../../node/archive/objects.js'
 import { chainTo, Replay, selectLineage } from '../../node/archive/replay.js'
 import { listArchive } from '../../node/archive/survey.js'
@@ -100,7 +101,15 @@ export class ArchiveWorkload {
     const original = selectLineage(this.#objects, await listArchive(this.#objects), undefined)
     this.#history.isRecording = false
     lone.disk.files.restoreImage(image)
+    lone.mayEnd = true
     lone.start()
+    await cluster.until('an old copy is refused', () => lone.error?.kind === 'DataRefused')
+    lone.mayEnd = false
+    // During an outage the copy cannot know that it is behind, so it starts, and later forks.
+    this.#bucket.fault = 'bucket-down'
+    lone.start()
+    await write()
+    this.#bucket.fault = null
     for (let i = 0; i < 8; i++) await write().then(() => cluster.sleep(800))
     const isReported = () =>
       lone.node?.status.problems.list().some(({ kind }) => kind === 'archive-forked')

@@ -4,6 +4,7 @@
  */
 import { createHash, randomBytes } from 'node:crypto'
 import { assert, present } from '../../base/assert.js'
+import type { Member } from '../../consensus/contract.js'
 import type { Node } from '../node.js'
 import type { Journal } from './journal.js'
 import type { Branch, RestorePoint } from './names.js'
@@ -181,9 +182,12 @@ export class BranchTracker {
  * Identifies the members by hashes of their random directory uids. The cluster id would not do,
  * because clusters with the same member names share it.
  */
-function membersOf({ replica }: Node): string[] {
-  const members = replica.core?.configuration.members ?? []
+export function memberDigests(members: readonly Member[]): string[] {
   return members.flatMap(({ uid }) => (uid === '' ? [] : shortDigest(uid, 8))).slice(0, MEMBERS_MAX)
+}
+
+function membersOf({ replica }: Node): string[] {
+  return memberDigests(replica.core?.configuration.members ?? [])
 }
 
 function isAlone(node: Node): boolean {

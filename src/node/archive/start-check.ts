@@ -1,0 +1,85 @@
+/**
+ * Refuses to start a sole voter whose data directory is behind its archive. No peer would reveal
+ * that the directory is outdated:
+ * 1. The application runs on machine A, and then on machine B, which restores the archive.
+ * 2. It starts on A again. That directory has data, so nothing is restored.
+ * 3. It serves the old state, and its first upload forks the archive.
+ *
+ * The check runs before the replica starts, so nothing has been served or appended to the log.
+ */
+import { messageOf } from '../../base/error-code.js'
+import type { CoreStatus } from '../../consensus/contract.js'
+import { dataRefused } from '../../replica/errors.js'
+import type { ArchiveConfig } from '../config.js'
+import type { Node } from '../node.js'
+import { memberDigests } from './ancestry.js'
+import { type ObjectStore, openObjectStore } from './objects.js'
+import { lineageHeadsText } from './replay.js'
+import { findResumePosition, type WriterState } from './resume-position.js'
+import { type Lineage, listArchive } from './survey.js'
+
+/** The longest wait for the listing. The node then starts, and its archiver reports any fork. */
+const LISTING_MS_MAX = 3_000
+
+/** `core` describes the recovered log. Throws NodeError. */
+export async function refuseIfBehindArchive(
+  node: Node,
+  { location, credentials }: ArchiveConfig,
+  core: CoreStatus,
+): Promise<void> {
+  const { config, dataDir, data, host, life, log } = node
+  const { members, voters, votersOutgoing } = core.configuration
+  const isSoleVoter = [...voters, ...votersOutgoing].every((id) => id === node.name)
+  if (!isSoleVoter || voters.length === 0 || startsNewCluster(node, core)) return
+  data.ownBranches.load()
+  const state: WriterState = {
+    members: memberDigests(members),
+    // A sole voter commits its whole log.
+    index: core.lastIndex,
+    mark: dataDir.identity,
+    // The log is not replayed yet, so the store has no history to compare.
+    hasHad: () => null,
+    through: (id) => data.ownBranches.through(id),
+  }
+  const access = { credentials, holdsProcess: life.holdsProcess, failsFast: true }
+  const objects = host.archive ?? (await openObjectStore(location, access))
+  const timeout = new Promise<never>((_, reject) =>
+    life.clock.after(LISTING_MS_MAX, () => reject(new Error('the listing timed out'))),
+  )
+  const ahead = await Promise.race([lineagesAhead(objects, state), timeout, life.closed]).catch(
+    (error: unknown) =>
+      log.warn({ why: messageOf(error) }, 'cannot check whether this node is behind its archive'),
+  )
+  if (objects !== host.archive) objects.close()
+  if (!ahead?.length) return
+  // A learner may have seen this startup's number, which must then not be used again.
+  if (members.length === 1) await dataDir.uncount()
+  throw dataRefused(
+    `${config.dataDir} is behind its archive ${objects.url}, or belongs to another store (branch ${lineageHeadsText(ahead)}). To continue with the archived state, move the directory away and set --restore-from to the archive. To continue with the directory's state, choose a new archive`,
+  )
+}
+
+/**
+ * True for the first run of an empty, restored or forced directory. The operator has just chosen
+ * that state, and the node may fork the archive.
+ */
+function startsNewCluster({ config, dataDir }: Node, core: CoreStatus): boolean {
+  const { restoredFrom, starts, newCluster } = dataDir.identity
+  // `--force-new-cluster` appends a configuration, and each election appends an entry after it.
+  const isForced = newCluster !== undefined && core.configuredAt === core.lastIndex
+  // A restore counts as the first startup. Those after the second may not be counted.
+  const isRestored = restoredFrom !== undefined && starts === 2 && dataDir.isCounted
+  return isForced || isRestored || config.hasFormed !== true
+}
+
+/** Returns the archive's histories if the store can continue none of them, and otherwise none. */
+async function lineagesAhead(
+  objects: ObjectStore,
+  state: WriterState,
+): Promise<readonly Lineage[]> {
+  const quick = await listArchive(objects, [])
+  if (quick.lineages.length === 0 || findResumePosition(quick, state) !== null) return []
+  // A quick listing may miss this store's side of a fork, if the other side continued its branch.
+  const complete = await listArchive(objects)
+  return findResumePosition(complete, state) === null ? complete.lineages : []
+}
