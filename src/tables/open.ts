@@ -51,8 +51,8 @@ export interface OpenedTables<L> extends api.Tables<L> {
 export interface OpenedCloseOptions extends api.CloseOptions {
   /**
    * Rejects as `Unavailable` unless the archive is confirmed to have every write that was acknowledged before
-   * the call. Rejects as `Invalid` unless the tables were opened on a single Raft node with `dataDir` and
-   * `archive`. The tables are closed in both cases. Default: false.
+   * the call, and is not known to be forked. Rejects as `Invalid` unless the tables were opened on a single
+   * Raft node with `dataDir` and `archive`. The tables are closed in both cases. Default: false.
    */
   readonly archived?: boolean | undefined
 }

@@ -168,9 +168,8 @@ export function archiveLines(seen: readonly StatusResult[]): string[] {
       ? 'no backup yet'
       : `backup of ${new Date(backupAtMs).toISOString().slice(0, 19)}Z`
   const behind = behindMs === 0 ? 'up to date' : `${(behindMs / 1_000).toFixed(1)} s behind`
-  const whole = behindMs === 0 ? 'whole backups only' : `${behind} its schedule`
   return [
-    `archive ${location}: ${isWhole ? whole : `${behind}, at revision ${revision}`}; ${backup}`,
+    `archive ${location}: ${behind}, ${isWhole ? 'full backups only' : `at revision ${revision}`}; ${backup}`,
   ]
 }
 

@@ -30,6 +30,7 @@ function site() {
   return {
     put,
     start: () => application(options),
+    onNewDisk: () => application({ archive: options.archive }),
     archivedRows: () => application({ restoreFrom: options.archive }).count(),
   }
 }
@@ -82,6 +83,22 @@ describe('close with archived', { tags: 'slow' }, () => {
     put.mockRejectedValue(DENIED)
     await client.add('b')
     await expect(client.db.close(ARCHIVED)).rejects.toMatchObject({ kind: 'Unavailable' })
+  })
+
+  it('rejects on a fork', async () => {
+    const { start, onNewDisk } = site()
+    const first = start()
+    await first.add('a')
+    await first.db.close(ARCHIVED)
+    const stranger = onNewDisk()
+    await stranger.add('b')
+    const rejection = { kind: 'Unavailable', message: expect.stringContaining('several stores') }
+    await expect(stranger.db.close(ARCHIVED)).rejects.toMatchObject(rejection)
+    const [holder, client] = [start(), start()]
+    await holder.add('c')
+    await client.add('d')
+    await expect(client.db.close(ARCHIVED)).rejects.toMatchObject(rejection)
+    await expect(holder.db.close(ARCHIVED)).rejects.toMatchObject(rejection)
   })
 
   it('rejects without an archive', async () => {

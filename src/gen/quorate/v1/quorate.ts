@@ -401,7 +401,7 @@ export interface ArchiveStatus {
   isSending: boolean;
   /** Whether it gets only whole backups. */
   isWhole: boolean;
-  /** The age of the oldest change that it lacks, or for how long a whole backup has been due. */
+  /** The age of the oldest change that it lacks. */
   behindMs: number;
   /** The revision of the newest state in the archive. */
   revision: number;

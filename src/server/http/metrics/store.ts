@@ -138,7 +138,7 @@ export function registerArchiveMetrics(
     })
   gauge(
     'quorate_archive_behind_seconds',
-    'Age of the oldest change that the archive lacks, or how long a full backup has been due.',
+    'Age of the oldest change that the archive lacks.',
     ({ behindMs }) => behindMs / 1_000,
   )
   gauge('quorate_archive_revision', 'Newest revision in the archive.', ({ revision }) => revision)
