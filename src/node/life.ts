@@ -11,6 +11,8 @@ export const CLOSE_GRACE_MS = 300
 type Stage =
   /** Transfers leadership, and lets calls in flight finish. Skipped after a failure. */
   | 'leave'
+  /** Stops serving other processes that share the directory. Skipped after a failure. */
+  | 'sharing'
   /** Stops the replica at once. Afterwards nothing is sent or served. */
   | 'replica'
   | 'ports'
@@ -95,7 +97,8 @@ export class Lifecycle {
   async close(): Promise<void> {
     if (!this.#isLeaving && !this.#hasEnded) {
       this.#isLeaving = true
-      await Promise.race([this.#run('leave'), this.closed.catch(() => {})])
+      for (const stage of ['leave', 'sharing'] as const)
+        if (!this.#hasEnded) await Promise.race([this.#run(stage), this.closed.catch(() => {})])
       if (!this.#hasEnded) this.#settle(this.#end())
     }
     await this.closed.catch(() => {})

@@ -31,6 +31,8 @@ import { batchReaderOf } from './batch-reader.js'
 import { type BatchService, serveBatches } from './batch-socket.js'
 
 const POLL_INTERVAL_MS = 500
+/** Time to archive the writes that other processes have made during the shutdown. */
+const LAST_UPLOAD_MS_MAX = 2_000
 /** Limit on unauthenticated connections. Exceeding it closes the oldest. */
 const UNPROVEN_MAX = 64
 /**
@@ -54,6 +56,14 @@ export async function serveDirectory(
 ): Promise<void> {
   if (node.life.hasEnded) return
   const socket = new DirectorySocket(node, options, mark)
+  node.life.atEnd('sharing', async () => {
+    // The socket has served throughout the shutdown, also after the last upload. A failing archiver
+    // has already warned, and must not delay the next process.
+    const { archiver } = node.data
+    if (archiver === null || archiver.isFailing || !socket.hasServed) return
+    socket.close()
+    await archiver.drain(LAST_UPLOAD_MS_MAX)
+  })
   node.life.atEnd('replica', () => socket.close())
   await socket.open()
 }
@@ -94,7 +104,12 @@ class DirectorySocket {
     if (!(await this.#listenIfWanted())) this.#offer()
   }
 
+  get hasServed(): boolean {
+    return this.#served !== null
+  }
+
   close(): void {
+    if (this.#isClosed) return
     this.#publish({})
     this.#isClosed = true
     clearInterval(this.#looks)

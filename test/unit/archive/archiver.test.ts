@@ -4,6 +4,7 @@ import { AssertionError } from '../../../src/base/assert.js'
 import { SILENT } from '../../../src/base/log.js'
 import { Folder } from '../../../src/node/archive/folder.js'
 import { ObjectError } from '../../../src/node/archive/objects.js'
+import { Replica } from '../../../src/replica/replica.js'
 import { openTables, table } from '../../../src/tables/index.js'
 import { folderWith } from '../../support/disk-steps.js'
 
@@ -42,6 +43,21 @@ it('close retries a transient failure', { tags: 'slow' }, async () => {
   await add('a')
   await db.close()
   expect(await archivedRows()).toBe(1)
+})
+
+it('close uploads a write that another process makes meanwhile', { tags: 'slow' }, async () => {
+  const { start, archivedRows } = site()
+  const [holder, client] = [start(), start()]
+  await holder.add('a')
+  await client.add('b')
+  const scrub = vi.spyOn(Replica.prototype, 'scrub').mockImplementationOnce(async (_, done) => {
+    await client.add('c')
+    await client.db.close()
+    done(false)
+  })
+  onTestFinished(() => scrub.mockRestore())
+  await holder.db.close()
+  expect(await archivedRows()).toBe(3)
 })
 
 describe('close with archived', { tags: 'slow' }, () => {
