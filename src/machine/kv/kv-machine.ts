@@ -113,6 +113,7 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
   /** Open snapshots, oldest first. */
   #views: SnapshotView[] = []
   #recentHashes: readonly { readonly index: number; readonly hash: string }[] = []
+  #raiseHashes: { readonly before: string; readonly after: string } | null = null
 
   /** Users and roles. This object stays the same when a snapshot is restored. */
   readonly auth: AuthView
@@ -312,10 +313,11 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
 
   raiseRevision(revision: number, index: number): void {
     const store = this.#store
-    const from = store.revision
+    const [from, before] = [store.revision, store.hash()]
     this.#listener?.compacting?.(revision)
     store.revision = revision
     store.compact(revision)
+    this.#raiseHashes = { before, after: store.hash() }
     this.#follower?.raised(from, index)
     this.#listener?.compacted?.()
     this.#listener?.changed()
@@ -450,6 +452,12 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
 
   hash(): string {
     return this.#store.hash()
+  }
+
+  /** Like `hash`, but a raise by this process counts only once something else has changed too. */
+  hashIgnoringRaise(): string {
+    const hash = this.hash()
+    return hash === this.#raiseHashes?.after ? this.#raiseHashes.before : hash
   }
 
   /** Returns when the next lease expires, or the current agreed time if a lease is overdue. */

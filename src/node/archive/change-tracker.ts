@@ -3,11 +3,10 @@
  * backups. Many log entries change nothing, such as ordered reads, so it compares state hashes.
  */
 import type { Node } from '../node.js'
-import { shortDigest } from './ancestry.js'
 import type { ObjectStore } from './objects.js'
 import { listArchive } from './survey.js'
 import { UploadInterruptedError } from './upload.js'
-import type { ArchiveWriter, WriterContext } from './writer.js'
+import { type ArchiveWriter, type WriterContext, wholeStateHash } from './writer.js'
 
 /** A custom state machine's hash may be slow, so pause for this multiple of its duration. */
 const PAUSE_PER_HASH = 100
@@ -58,7 +57,7 @@ export class ChangeTracker {
     const { replica, life } = this.#node
     const { head } = this.#writer
     const now = life.clock.now()
-    this.hasChanges = shortDigest(replica.machine.hash(), 16) !== head?.hash
+    this.hasChanges = wholeStateHash(this.#node) !== head?.hash
     const hashMs = life.clock.now() - now
     this.#compareAt = now + Math.min(this.#pauseMsMax, PAUSE_PER_HASH * hashMs)
     if (!this.hasChanges) this.#archived(replica.appliedIndex(), null)

@@ -63,6 +63,11 @@ interface Piece {
   readonly batches: readonly ChangeBatch[]
 }
 
+/** The hash of a restore point in an archive with only full backups. See `hasChanges` for the raise. */
+export function wholeStateHash({ replica }: Node): string {
+  return shortDigest(replica.kv?.hashIgnoringRaise() ?? replica.machine.hash(), 16)
+}
+
 export class ArchiveWriter {
   readonly term: number
   /** The newest restore point in this store's archived history, or null if there is none yet. */
@@ -204,7 +209,7 @@ export class ArchiveWriter {
     const { replica, life, protocol } = node
     const state = journal?.state ?? {
       revision: replica.kv?.revision ?? 0,
-      hash: shortDigest(replica.machine.hash(), 16),
+      hash: wholeStateHash(node),
     }
     if (!this.needsBackup && state.hash === this.head?.hash) return
     if (this.ancestry.isOvertaken) {

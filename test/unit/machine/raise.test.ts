@@ -15,6 +15,7 @@ import {
   type PendingRaise,
 } from '../../../src/machine/raise.js'
 import { raiseOf } from '../../../src/node/restore/restore.js'
+import { speak } from './helpers.js'
 
 const NOW_MS = Date.UTC(2030, 0, 1)
 const NOW_US = NOW_MS * 1_000
@@ -116,6 +117,15 @@ describe('a raise by the agreed time', () => {
     expect(machine.nextDeadline()).toBe(0)
     expect(apply(NOW_MS, OPEN)).toEqual([{ type: 'SessionOpened', session: NOW_US + 1 }])
     expect([kv.revision, machine.nextDeadline()]).toEqual([NOW_US, null])
+  })
+
+  test('is no change for an archive, so that a late replica restores the same backup', () => {
+    const { kv, apply } = restored(pending, new Store())
+    const before = kv.hash()
+    apply(NOW_MS)
+    expect([kv.hashIgnoringRaise(), kv.hash() === before]).toEqual([before, false])
+    speak(kv).put({ key: 'k', value: '' })
+    expect(kv.hashIgnoringRaise()).toBe(kv.hash())
   })
 
   test('ignores the null batch of a view change, which has no time', () => {
