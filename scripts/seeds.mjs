@@ -17,6 +17,7 @@ const COUNTS = {
   'raft-small': [10, 200],
   'raft-etcd': [10, 150],
   'raft-etcd-small': [10, 300],
+  'raft-stalls': [3, 150],
   'raft-nodes': [20, 300],
   'raft-first-start': [10, 60],
   'raft-auto-join': [20, 300],

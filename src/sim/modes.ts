@@ -56,6 +56,7 @@ const TABLE = {
   'raft-members-small': { ...RAFT, memberChanges: true, smallLimits: true },
   'raft-etcd': RAFT_ETCD,
   'raft-etcd-small': { ...RAFT_ETCD, smallLimits: true },
+  'raft-stalls': { ...RAFT_ETCD, faults: ['leader-stalled'] },
   'raft-nodes': RAFT_NODES,
   'raft-first-start': {
     ...RAFT_NODES,

@@ -8,7 +8,7 @@ import type { BehaviourName } from '../consensus/fault-injection/byzantine/index
 import type { NodeId } from '../consensus/ids.js'
 import { MACHINE_LIMITS } from '../machine/limits.js'
 import type { FaultKind } from './faults.js'
-import { behaviourOf, FAULT_KINDS, TIME_KINDS } from './faults.js'
+import { behaviourOf, FAULT_KINDS, NAMED_ONLY_KINDS, TIME_KINDS } from './faults.js'
 import { ALL_KEPT, type Kept } from './kept.js'
 import { PRODUCTION_LIMITS, type SimLimits } from './limits.js'
 import type { LinkFaults, LinkWindow } from './network/network.js'
@@ -77,7 +77,8 @@ export interface SwarmOptions {
 
 /** The fault kinds that any seed may draw. Byzantine and time faults concern only PBFT. */
 const DRAWN_KINDS = FAULT_KINDS.filter(
-  (kind) => behaviourOf(kind) === null && !TIME_KINDS.includes(kind),
+  (kind) =>
+    behaviourOf(kind) === null && !TIME_KINDS.includes(kind) && !NAMED_ONLY_KINDS.includes(kind),
 )
 const FAULT_FREE_SHARE = 0.1
 const MEMBER_CHANGES_SHARE = 0.7

@@ -27,14 +27,21 @@ export const BUGS: Bugs = {
   },
   'idle-leader-stamps-an-old-time': {
     file: 'replica/driver/driver.ts',
-    find: 'if (this.#isQuiet && readClocks !== undefined)',
-    replace: 'if (false && readClocks !== undefined)',
+    find: 'if (this.#isQuiet || isEarly || hasStalled)',
+    replace: 'if (isEarly)',
     why: 'An idle leader gives an entry the time of its last tick, so a lease ends before its time (happened in 0.2.0).',
     caughtBy: {
       mode: 'raft-etcd',
       rare: true,
       test: { file: 'driver/quiet-ticks.test.ts', title: 'reads its clock before it proposes' },
     },
+  },
+  'stalled-leader-stamps-an-old-time': {
+    file: 'replica/driver/driver.ts',
+    find: 'if (this.#isQuiet || isEarly || hasStalled)',
+    replace: 'if (this.#isQuiet || isEarly)',
+    why: 'A busy leader gives an entry the time from before its stall, so a lease expires early.',
+    caughtBy: { mode: 'raft-stalls' },
   },
   'junk-read-for-ever': {
     file: 'replica/driver/inbox.ts',

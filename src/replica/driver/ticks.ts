@@ -70,6 +70,11 @@ export class Ticks {
     this.#due = Math.max(this.#due, 1)
   }
 
+  /** Whether the host's timer is late by half a tick or more, as after a stall of the process. */
+  isOverdue(now: number): boolean {
+    return this.#nextAt !== null && now >= this.#nextAt + this.#tickMs
+  }
+
   /** Returns the number of due ticks and resets it. */
   take(): number {
     const due = this.#due

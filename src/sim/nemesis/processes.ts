@@ -132,6 +132,26 @@ export const PROCESS_FAULTS: readonly FaultGenerator[] = [
       }
     },
   },
+  // A busy leader's application blocks the event loop, mostly too briefly for an election.
+  {
+    kind: 'leader-stalled',
+    draw: (r, { tickMs, electionTicks }) => ({
+      parameters: {},
+      durationMs: nextInt(r, tickMs, electionTicks * tickMs),
+      carryOut: (stage, strike) => {
+        const leader = stage.leader(strike.target.nth)
+        if (leader === null) return null
+        const stallOnceBusy = (): void => {
+          if (!leader.leads) return
+          if (!leader.isBusy) return stage.later(tickMs, stallOnceBusy)
+          leader.pause()
+          stage.later(strike.durationMs, () => leader.resumeInputFirst())
+        }
+        stallOnceBusy()
+        return [leader.id]
+      },
+    }),
+  },
 ]
 
 function death(kind: FaultKind, how: CrashKind): FaultGenerator {

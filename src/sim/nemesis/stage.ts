@@ -26,6 +26,8 @@ export interface FaultableNode {
   readonly paused: boolean
   /** Whether the node is running, is not paused, and considers itself the leader. */
   readonly leads: boolean
+  /** Whether the node had work at its last tick. */
+  readonly isBusy: boolean
   /** The commit index that this node knows, or 0 if it is down. */
   readonly commitIndex: number
   /** Whether a crash or disk error is still scheduled for the node, or it is shutting down. */
@@ -46,6 +48,8 @@ export interface FaultableNode {
   loseLogEnd(random: RandomState): string | null
   pause(): void
   resume(): void
+  /** Resumes like a blocked event loop, which handles its input before its overdue timers. */
+  resumeInputFirst(): void
   disarm(): void
   cutClients(cut: ClientCut): void
   transferLeadership(to: NodeId): void

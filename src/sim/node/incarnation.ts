@@ -30,7 +30,7 @@ import { ObservedMachine } from './machine.js'
 import type { TriggerDetector } from './moments.js'
 
 /** Delay of a task that is to run soon (ms). */
-const SOON_MS = 0.02
+export const SOON_MS = 0.02
 /** Probability that the time slice of a long task has expired whenever the replica checks. */
 const SLICE_ENDS = 0.75
 /** Time that a stopping node has to mark its log as cleanly closed. */
@@ -233,7 +233,7 @@ export class Incarnation<M extends { readonly type: string }, R, O, C extends Co
     return {
       now: () => clock.read(),
       wall: () => clock.wall(),
-      after: (ms, task) => after(ms / clock.rate, task),
+      after: (ms, task) => after(ms / clock.rate, life.timer(task)),
       soon: (task) => after(SOON_MS, task),
       work: (task) => after(swarm.applyMs + disturbance.slowMachineMs, task),
       slice: () => isSliceOver,

@@ -9,6 +9,8 @@ export class ProcessLifecycle {
   #alive = false
   #paused = false
   #backlog: (() => void)[] = []
+  /** The timers that are due, while timers are held back. Otherwise null. */
+  #heldTimers: (() => void)[] | null = null
 
   get alive(): boolean {
     return this.#alive
@@ -44,6 +46,21 @@ export class ProcessLifecycle {
     for (const task of backlog) task()
   }
 
+  /** Holds back the timers that become due, until the returned function is called. */
+  holdTimers(): () => void {
+    const held = this.#heldTimers ?? []
+    this.#heldTimers = held
+    return () => {
+      if (this.#heldTimers === held) this.#heldTimers = null
+      for (const task of held.splice(0)) task()
+    }
+  }
+
+  /** Wraps the task of a timer, so that `holdTimers` delays it. */
+  timer(task: () => void): () => void {
+    return () => (this.#heldTimers === null ? task() : this.#heldTimers.push(this.guarded(task)))
+  }
+
   /** Wraps a task so that it waits while the process is paused, and is dropped if it exits. */
   guarded(task: () => void): () => void {
     const generation = this.#generation
@@ -72,5 +89,6 @@ export class ProcessLifecycle {
     this.#alive = alive
     this.#paused = false
     this.#backlog = []
+    this.#heldTimers = null
   }
 }

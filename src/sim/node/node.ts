@@ -22,7 +22,7 @@ import { type ClientCut, ClientPort } from './client-port.js'
 import { NodeClock } from './clock.js'
 import { type Backup, ReplacedDisk } from './foreign-disk.js'
 import { Identity } from './identity.js'
-import { type Host, Incarnation } from './incarnation.js'
+import { type Host, Incarnation, SOON_MS } from './incarnation.js'
 import { ProcessLifecycle } from './life.js'
 import type { ObservedMachine } from './machine.js'
 import { type FaultTrigger, TriggerDetector } from './moments.js'
@@ -143,6 +143,10 @@ export class SimNode<M extends { readonly type: string }, R, O, C extends Core<M
 
   get driver(): Driver<M, R> | null {
     return this.#incarnation?.running?.replica.driver ?? null
+  }
+
+  get isBusy(): boolean {
+    return this.driver?.isQuiet === false
   }
 
   get machine(): ObservedMachine | null {
@@ -282,6 +286,12 @@ export class SimNode<M extends { readonly type: string }, R, O, C extends Core<M
   }
 
   resume(): void {
+    this.#life.resume()
+  }
+
+  resumeInputFirst(): void {
+    // The turn that the input schedules runs before the timers do.
+    this.#context.world.after(2 * SOON_MS, this.#life.holdTimers())
     this.#life.resume()
   }
 

@@ -17,6 +17,25 @@ it('an idle leader reads its clock before it proposes a request', () => {
   expect(h.core.inputs.slice(-2)).toMatchObject([{ type: 'Tick', now: 90 }, { type: 'Propose' }])
 })
 
+it.each(['request', 'message'])(
+  'a busy node reads its clock after a stall, before a %s',
+  (input) => {
+    let now = 0
+    const h = harness({ limits: { tickMs: 20, quietTicks: 5 }, readClocks: () => [now, now] })
+    h.driver.tick(now)
+    h.run()
+    expect(h.driver.nextTickAt).toBe(30)
+    now = 900
+    if (input === 'request') h.driver.submit(request(1, 1), { deadline: 1e6 }, () => {})
+    else h.driver.receive('n2', bytes('forwarded'))
+    h.run()
+    expect(h.core.inputs.filter(({ type }) => type !== 'Read').slice(-2)).toMatchObject([
+      { type: 'Tick', now: 900 },
+      { type: input === 'request' ? 'Propose' : 'Receive' },
+    ])
+  },
+)
+
 it('a replica that was suspended reads the wall clock before any message', () => {
   let wall = 1_000
   const h = harness({ wallClock: true, readClocks: () => [0, wall] })

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { FAULT_KINDS, TIME_KINDS } from '../../../src/sim/faults.js'
+import { FAULT_KINDS, NAMED_ONLY_KINDS, TIME_KINDS } from '../../../src/sim/faults.js'
 import { raftSim } from '../../../src/sim/raft.js'
 import { runSeed } from '../../../src/sim/run/run.js'
 import { runUntil, searchSeeds, seedsUntil } from '../../support/seeds.js'
@@ -56,7 +56,8 @@ describe('Raft', () => {
   it('keeps its promises in many seeds in which enough happened', { tags: 'slow' }, () => {
     // Byzantine faults are excluded, as Raft does not tolerate them. Nor does it read a wall clock.
     const kinds = FAULT_KINDS.filter(
-      (kind) => !kind.startsWith('byzantine-') && !TIME_KINDS.includes(kind),
+      (kind) =>
+        !kind.startsWith('byzantine-') && ![...TIME_KINDS, ...NAMED_ONLY_KINDS].includes(kind),
     )
     const struck = new Set<string>()
     let runs = 0
