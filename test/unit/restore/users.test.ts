@@ -50,11 +50,19 @@ describe('a restore over PBFT', () => {
   })
 
   test.each([undefined, newGenesis()])(
-    'drops users without a root, and has the features of the file',
+    'rejects users if the file has no authentication',
+    (genesis) =>
+      expect(restore(enabled().machine, genesis)).rejects.toMatchObject({
+        exitCode: 2,
+        message: expect.stringContaining('--enable-auth or --root'),
+      }),
+  )
+
+  test.each([undefined, newGenesis()])(
+    'restores a store without users with such a file, and has the features of the file',
     async (genesis) => {
-      const { auth, warnings, snapshot } = await restore(enabled().machine, genesis)
-      expect(auth.untouched).toBe(true)
-      expect(warnings).toEqual([expect.stringContaining('users and roles are not restored')])
+      const { auth, warnings, snapshot } = await restore(new KvMachine(), genesis)
+      expect([auth.untouched, warnings]).toEqual([true, []])
       expect(snapshot.includes('confirmedBackups')).toBe(genesis !== undefined)
     },
   )
