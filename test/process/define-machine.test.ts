@@ -105,7 +105,7 @@ it.each(['raft', 'pbft'] as const)(
   },
 )
 
-it('a node reports a restored state that differs from the saved one, and keeps running', async () => {
+it('a node stops if a restored backup differs from the saved state, unless that is accepted', async () => {
   const [old, next] = [await embedded(1), await embedded(1)]
   const first = await old.start('n1', { machine: shopOf(1).create() })
   await shopOf(1).connect(first, PATIENT).stock('tea', 1, new Date(0))
@@ -113,11 +113,17 @@ it('a node reports a restored state that differs from the saved one, and keeps r
   await expect
     .poll(() => first.backup(restoreFrom).then(() => readFileSync(restoreFrom, 'latin1')), POLL)
     .toContain('snapshotHashes')
-  const machine = {
-    ...shopOf(1).create(),
-    restore: (chunks: Iterable<unknown>) => void [...chunks],
+  const start = (acceptReplayedState: boolean) => {
+    const restore = (chunks: Iterable<unknown>) => void [...chunks]
+    const machine = { ...shopOf(1).create(), restore }
+    return next.start('n1', { machine, restoreFrom, acceptReplayedState, log: SILENT })
   }
-  const node = await next.start('n1', { machine, restoreFrom, log: SILENT })
+  const failure = await start(false).then(
+    (refused) => new Promise((resolve) => refused.on('failed', resolve)),
+    (error: unknown) => error,
+  )
+  expect(failure).toMatchObject({ kind: 'DataRefused' })
+  const node = await start(true)
   expect(await shopOf(1).connect(node, PATIENT).left('tea')).toBe(0)
   expect(node.status().warnings).toEqual([expect.stringContaining('snapshot() or restore()')])
 })
