@@ -14,7 +14,6 @@ import {
 import {
   invalidSetting,
   type RawSettings,
-  rejectOrWarn,
   type SettingsSource,
   withDefaults,
 } from './raw-settings.js'
@@ -48,7 +47,7 @@ export function timingOf({ timing }: RawSettings, caller: SettingsSource): Timin
  * Validates the limits, and fills in defaults. As in etcd, 0 selects the default for some of them,
  * and a negative quota means no quota.
  */
-export function limitsOf(asked: RawSettings, caller: SettingsSource): NodeLimits {
+export function limitsOf(asked: RawSettings): NodeLimits {
   const limits = withDefaults(DEFAULT_LIMITS, asked.limits)
   const { requestBytesMax, recorderBytes = 0, quotaBytes } = limits
   if (!(requestBytesMax >= 1 && requestBytesMax <= REQUEST_BYTES_MAX))
@@ -68,7 +67,7 @@ export function limitsOf(asked: RawSettings, caller: SettingsSource): NodeLimits
       limits.streamsPerConnectionMax || DEFAULT_LIMITS.streamsPerConnectionMax,
     watchProgressMs: limits.watchProgressMs || DEFAULT_LIMITS.watchProgressMs,
     quotaBytes: quotaBytes !== null && quotaBytes < 0 ? null : quotaBytes,
-    autoCompaction: retentionOf(limits.autoCompaction, caller),
+    autoCompaction: retentionOf(limits.autoCompaction),
   }
 }
 
@@ -88,13 +87,11 @@ function isRecorderSize(bytes: number): boolean {
  * Validates the compaction retention. Rejects a bare number instead of guessing whether it means
  * hours, ms or revisions, because a wrong guess would compact history away.
  */
-function retentionOf(given: Retention | null, caller: SettingsSource): Retention | null {
+function retentionOf(given: Retention | null): Retention | null {
   if (!given) return null
   const kept = given.mode === 'revision' ? given.revisions : given.ms
   if (kept >= 0) return given
-  rejectOrWarn(
-    caller,
-    `--auto-compaction-retention has no effect: expected { mode: 'periodic', ms } or { mode: 'revision', revisions }, got ${inspect(given)}`,
+  throw invalidSetting(
+    `--auto-compaction-retention: expected { mode: 'periodic', ms } or { mode: 'revision', revisions }, got ${inspect(given)}`,
   )
-  return null
 }

@@ -76,15 +76,6 @@ export function invalidSetting(text: string): NodeError {
   return new NodeError(USAGE, text)
 }
 
-/**
- * Reports a mistake that a node can run with. `serve` rejects it. An application only gets a
- * warning, since an earlier release accepted it and an upgrade must not break its startup.
- */
-export function rejectOrWarn(caller: SettingsSource, text: string, exitCode = USAGE): void {
-  if (!caller.isProgram) throw new NodeError(exitCode, text)
-  caller.warn(text)
-}
-
 export function withDefaults<T extends object>(defaults: T, given: AllOptional<T> | undefined): T {
   const set = Object.entries(given ?? {}).filter(([, value]) => value !== undefined)
   return { ...defaults, ...Object.fromEntries(set) }

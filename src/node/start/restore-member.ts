@@ -3,6 +3,7 @@ import type { MachineBackup } from '../../machine/backup/own-machine.js'
 import type { Store } from '../../machine/kv/store.js'
 import { backupAt } from '../restore/backup-folder.js'
 import { type RestoreDestination, writeRestored } from '../restore/data-dir.js'
+import { withRestoreMarker } from '../restore/marker.js'
 import {
   isArchived,
   loadBackupState,
@@ -17,7 +18,15 @@ import {
  * archive, local or in a bucket. Returns the restored state, or null if `from` is the node's own
  * archive and is empty. Throws NodeError.
  */
-export async function restoreMember(
+export function restoreMember(
+  from: string,
+  target: RestoreDestination,
+  options: RestoreOptions,
+): Promise<Store | MachineBackup | null> {
+  return withRestoreMarker(target.dataDir, () => restoreFromSource(from, target, options))
+}
+
+async function restoreFromSource(
   from: string,
   target: RestoreDestination,
   options: RestoreOptions,
