@@ -5,7 +5,7 @@ import { ETCD_VERSION } from '../server/etcd/version.js'
 import { report, usageError } from './errors.js'
 import { normalizeArguments } from './parse/arguments.js'
 import { buildProgram } from './program/program.js'
-import { outliveTerminal } from './signals.js'
+import { exitOnSignals, outliveTerminal } from './signals.js'
 import { ignoreEmptyVariables } from './variables.js'
 
 /** The proxy subcommands of etcd's binary. Quorate lacks them, as etcd's own work with it. */
@@ -24,7 +24,7 @@ if (args.includes('--version')) {
   process.stdout.write(`${lines.join('\n')}\n`)
 } else {
   outliveTerminal()
-  process.once('SIGINT', () => process.exit(130))
+  exitOnSignals()
   serve().then(
     () => process.exit(0),
     (error: unknown) => process.exit(report(error)),

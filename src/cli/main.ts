@@ -2,14 +2,13 @@
 import { complain, report } from './errors.js'
 import { normalizeArguments } from './parse/arguments.js'
 import { buildProgram } from './program/program.js'
-import { outliveTerminal } from './signals.js'
+import { exitOnSignals, outliveTerminal } from './signals.js'
 import { ignoreEmptyVariables, takeEtcdctlVariables } from './variables.js'
 
 const SERVERS: ReadonlySet<unknown> = new Set(['serve', 'gateway'])
 
 if (SERVERS.has(process.argv[2])) outliveTerminal()
-// Exit immediately on Ctrl-C. `serve` and `dev` replace this handler.
-process.once('SIGINT', () => process.exit(130))
+exitOnSignals()
 let exitCode = 0
 // Exit normally if stdout's reader has left, as in `quorate get ... | head` or with a closed
 // terminal. Report other write errors, such as a full disk.

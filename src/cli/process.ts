@@ -7,11 +7,20 @@ import { handleSignals, STOP_SIGNALS } from './signals.js'
 const SIGNALS_ARE_ONE_MS = 500
 const STOP_MS_MAX = 10_000
 
+export interface StopHandlers {
+  /** Notifies systemd, so that dependent services can start. */
+  ready(): void
+  whenAsked(action: () => Promise<void>): void
+  /** Ends the process as after a successful stop. */
+  exit(): never
+}
+
 /**
  * Installs the handlers for uncaught errors and stop signals. A stop signal runs the action that
- * was passed to the result's `whenAsked`.
+ * was passed to the result's `whenAsked`. Before that call, there is nothing to close, so the
+ * process exits at once.
  */
-export function installStopHandlers(log: ProcessLog) {
+export function installStopHandlers(log: ProcessLog): StopHandlers {
   const die = (error: unknown): never => {
     log.fatal({ err: error }, 'unhandled error; exiting')
     process.exit(1)
@@ -19,15 +28,12 @@ export function installStopHandlers(log: ProcessLog) {
   process.on('uncaughtException', die)
   process.on('unhandledRejection', die)
   const manager = serviceManager(log)
-  let close: (() => Promise<void>) | null = null
-  let askedAt: number | null = null
-  const begin = () => {
-    if (askedAt === null || close === null) return
-    close().catch((error: unknown) => {
-      log.fatal({ err: error }, 'the stop failed')
-      process.exit(1)
-    })
+  const exit = (): never => {
+    log.info({}, 'stopped')
+    process.exit(0)
   }
+  let close: () => Promise<void> = exit
+  let askedAt: number | null = null
   const ask = (why: string, signal: boolean) => {
     const now = performance.now()
     if (askedAt !== null) {
@@ -41,7 +47,10 @@ export function installStopHandlers(log: ProcessLog) {
       log.error({}, 'the stop took too long')
       process.exit(1)
     }, STOP_MS_MAX).unref()
-    begin()
+    close().catch((error: unknown) => {
+      log.fatal({ err: error }, 'the stop failed')
+      process.exit(1)
+    })
   }
   handleSignals(STOP_SIGNALS, (name) => ask(name, true))
   // Stop when the parent process exits or closes the IPC channel, which may already have happened.
@@ -49,11 +58,10 @@ export function installStopHandlers(log: ProcessLog) {
     process.once('disconnect', () => ask('the process that started this node has ended', false))
   else if (process.send !== undefined) ask('the process that started this node has ended', false)
   return {
-    /** Notifies systemd, so that dependent services can start. */
     ready: () => manager.ready(),
-    whenAsked(action: () => Promise<void>): void {
+    whenAsked(action) {
       close = action
-      begin()
     },
+    exit,
   }
 }

@@ -2,17 +2,27 @@
 import { closeSync } from 'node:fs'
 import { isatty } from 'node:tty'
 
+/** Makes SIGINT and SIGTERM end the process at once, until a command calls `handleSignals`. */
+export function exitOnSignals(): void {
+  process.once('SIGINT', () => process.exit(130))
+  // The kernel ignores a signal for which PID 1, as in a container, has no handler. Other processes
+  // keep the default action, which also ends them in the middle of synchronous work.
+  if (process.pid === 1) process.once('SIGTERM', () => process.exit(143))
+}
+
 /**
- * Makes `listener` the handler of these signals, and removes the earlier SIGINT handlers. It adds
+ * Makes `listener` the handler of these signals, and removes their earlier handlers. It adds
  * `listener` first, because Node drops signals while they have no listener.
  */
 export function handleSignals(
   names: readonly NodeJS.Signals[],
   listener: (signal: NodeJS.Signals) => void,
 ): void {
-  const before = process.listeners('SIGINT')
-  for (const name of names) process.on(name, listener)
-  for (const one of before) process.removeListener('SIGINT', one)
+  for (const name of names) {
+    const before = process.listeners(name)
+    process.on(name, listener)
+    for (const one of before) process.removeListener(name, one)
+  }
 }
 
 const IS_WINDOWS = process.platform === 'win32'
