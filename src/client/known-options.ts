@@ -45,7 +45,7 @@ const KNOWN = {
   hold: ['ttl', 'lease', 'signal'],
   compact: ['physical', ...CALL],
   memberList: ['linearizable', ...CALL],
-  snapshot: ['reports', 'signal'],
+  snapshot: ['reports', 'consistency', 'signal'],
   putOp: PUT,
   getOp: RANGE,
   deleteOp: DELETE,

@@ -123,3 +123,5 @@ export function callerDisconnected(): RpcError {
 
 /** A header of etcd's Snapshot call, by which the client promises a ReportBackup afterwards. */
 export const REPORTS_BACKUP = 'quorate-reports-backup'
+/** A header of etcd's Snapshot call, by which the client asks the member not to check its quorum. */
+export const ACCEPTS_STALE_BACKUP = 'quorate-accepts-stale-backup'

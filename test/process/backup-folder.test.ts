@@ -1,14 +1,21 @@
 import { spawn } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
-import { mkdirSync, readdirSync, readFileSync, utimesSync, writeFileSync } from 'node:fs'
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs'
 import { basename, join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { expect, it } from 'vitest'
 import type { EmbeddedNode } from '../../src/index.js'
 import { backupAt, saveInFolder } from '../../src/node/restore/backup-folder.js'
 import { MAIN, quorate } from './support/cluster.js'
-import { embedded, PATIENT, POLL, read, write } from './support/embedded-nodes.js'
+import { embedded, PATIENT, read, write } from './support/embedded-nodes.js'
 
 const PORT = { listenClient: '127.0.0.1:0' }
 
@@ -83,7 +90,7 @@ it('neither an unreadable backup nor that of an empty cluster replaces a good on
 })
 
 it.each([true, false])(
-  'a member without a majority saves only to a file (store: %s)',
+  'a member without a majority saves only with --consistency stale (store: %s)',
   async (hasStore) => {
     const { root, start } = await embedded(2, 'raft', hasStore)
     const [n1, n2] = await Promise.all([start('n1', PORT), start('n2')])
@@ -94,9 +101,18 @@ it.each([true, false])(
     await n2.close()
     expect((await save(n1, folder, '--keep=1', '--command-timeout=1s')).code).not.toBe(0)
     expect(readdirSync(folder)).toEqual(before)
-    await expect
-      .poll(() => save(n1, join(root, 'file')), POLL)
-      .toMatchObject({ code: 0, stderr: expect.stringContaining('has no leader') })
+    const file = join(root, 'file')
+    for (const refused of await Promise.all(
+      [file, '-'].map((to) => save(n1, to, '--command-timeout=300ms')),
+    )) {
+      expect(refused).toMatchObject({
+        stdout: '',
+        stderr: expect.stringContaining('--consistency stale'),
+      })
+      expect(refused.code).not.toBe(0)
+    }
+    expect(existsSync(file)).toBe(false)
+    expect((await save(n1, file, '--consistency=stale')).code).toBe(0)
     const { node } = await single(hasStore)
     expect(
       (await save(n1, folder, `--endpoints=${n1.clientEndpoint},${node.clientEndpoint}`)).code,

@@ -102,6 +102,7 @@ it('the last PBFT replica saves its state, from which replicas with new keys go 
     'snapshot',
     'save',
     restoreFrom,
+    '--consistency=stale',
     `--endpoints=${last.clientEndpoint}`,
   ])
   expect(save.stderr).toContain('without pbft.clientKeyFile')

@@ -12,8 +12,9 @@ import { LocalCluster } from '../../src/cli/local/cluster.js'
 import { unpackHaltedCluster } from '../support/halted-cluster.js'
 import { runHere } from '../unit/cli/run.js'
 
+const STALE = '--consistency=stale'
 const save = (dataDir: string, ...flags: string[]) =>
-  runHere(['snapshot', 'save', `${dataDir}.db`, '--data-dir', dataDir, ...flags])
+  runHere(['snapshot', 'save', `${dataDir}.db`, '--data-dir', dataDir, STALE, ...flags])
 const filesIn = (dir: string) =>
   readdirSync(dir, { recursive: true }).map((name) => join(dir, String(name)))
 
@@ -65,7 +66,11 @@ it('a replica of 0.6.0 is saved to a file, but not to a folder of scheduled back
   const dataDir = join(root, 'n1')
   expect(await save(dataDir)).toMatchObject({ code: 0 })
   expect(readFileSync(`${dataDir}.db`).includes('before')).toBe(true)
-  expect(await runHere(['snapshot', 'save', root, '--data-dir', dataDir])).toMatchObject({
+  expect(await save(dataDir, '--consistency=linearizable')).toMatchObject({
+    code: 7,
+    stderr: expect.stringContaining('--consistency stale'),
+  })
+  expect(await runHere(['snapshot', 'save', root, '--data-dir', dataDir, STALE])).toMatchObject({
     code: 7,
     stderr: expect.stringContaining('may be outdated'),
   })
@@ -94,6 +99,6 @@ it('a restored replica is saved with its first snapshot, and rejected without it
   expect(readFileSync(`${dataDir}.db`).includes('before')).toBe(true)
   for (const file of filesIn(join(dataDir, 'snap'))) truncateSync(file, 100)
   const second = join(root, 'second.db')
-  expect((await runHere(['snapshot', 'save', second, '--data-dir', dataDir])).code).toBe(7)
+  expect((await runHere(['snapshot', 'save', second, '--data-dir', dataDir, STALE])).code).toBe(7)
   expect(existsSync(second)).toBe(false)
 })

@@ -5,6 +5,7 @@ import type { ClientFlags } from '../session.js'
 import {
   archiveOption,
   clientOptions,
+  consistencyOption,
   dataDirOption,
   env,
   hexOption,
@@ -270,6 +271,7 @@ function addSnapshot(program: Command): void {
       'when saving to a directory, keep only the latest n backups',
       number('--keep', 1, 100_000),
     )
+    .addOption(consistencyOption('stale saves a member without a quorum, which may lack writes'))
     .addOption(dataDirOption())
     .addOption(archiveOption())
     .action(async (file, _, command) => {

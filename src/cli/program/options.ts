@@ -163,8 +163,10 @@ export function submitterOptions(command: Command): Command {
   return command.addOption(env(file)).addOption(env(signingKey))
 }
 
-export function consistencyOption(): Option {
-  return new Option('--consistency <kind>', 'read consistency; stale reads work without a leader')
+export function consistencyOption(
+  help = 'read consistency; stale reads work without a leader',
+): Option {
+  return new Option('--consistency <kind>', help)
     .choices(['linearizable', 'stale', 'l', 's'])
     .default('linearizable')
 }

@@ -494,16 +494,23 @@ export class EtcdClient {
 
   /**
    * Yields the member's state as an etcd database, in chunks. The last chunk is the SHA-256 of the
-   * others. Not linearizable: it contains what this member has applied. Throws ClientError if it is
-   * incomplete. With `reports`, the member counts the backup as saved only after a call of
-   * `reportBackup`.
+   * others. It contains every write acknowledged before the call. Throws ClientError if the member
+   * cannot confirm that with a quorum, or if the backup is incomplete. With `consistency: 'stale'`,
+   * it contains what this member has applied. With `reports`, the member counts the backup as saved
+   * only after a call of `reportBackup`.
    */
   snapshot(
     endpoint: string,
-    options: Pick<CallTimeout, 'signal'> & { readonly reports?: boolean } = {},
+    options: Pick<CallTimeout, 'signal'> & {
+      readonly reports?: boolean
+      readonly consistency?: 'linearizable' | 'stale'
+    } = {},
   ): AsyncGenerator<Uint8Array, void> {
     checkOptions('snapshot', options, 'snapshot')
-    return readSnapshot(this.#calls, endpoint, options)
+    const { signal } = options
+    return readSnapshot(this.#calls, endpoint, options, () =>
+      this.ping(endpoint, signal && { signal }),
+    )
   }
 
   /**

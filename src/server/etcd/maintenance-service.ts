@@ -8,7 +8,7 @@ import {
 import { type Alarm, alarmName } from '../../machine/kv/alarms.js'
 import { CommandTag } from '../../machine/kv/commands.js'
 import { etcdMaintenance } from '../../rpc/etcd-services.js'
-import { Code, REPORTS_BACKUP, RpcError } from '../../rpc/status.js'
+import { ACCEPTS_STALE_BACKUP, Code, REPORTS_BACKUP, RpcError } from '../../rpc/status.js'
 import { type CallContext, type Route, streaming, unary } from '../../rpc/types.js'
 import type { TransferRefusal } from '../served-node.js'
 import type { BackupStream, Backups } from './backups.js'
@@ -27,6 +27,8 @@ export interface MaintenanceParts extends CommandParts {
   readonly times?: HashTimes
   /** Serves backups. Null if there is no local store. */
   readonly backups: Backups | null
+  /** Resolves with null once this member has every acknowledged write, or else with the reason. */
+  readonly whyNotCurrent?: (() => Promise<string | null>) | undefined
 }
 
 /** Receives the duration in seconds of each Hash (`hashed`) and HashKV (`hashedAt`) call. */
@@ -59,7 +61,7 @@ export interface StoreView {
 export interface MemberParts
   extends Pick<
     MaintenanceParts,
-    'backend' | 'headers' | 'ids' | 'status' | 'transferLeadership' | 'backups'
+    'backend' | 'headers' | 'ids' | 'status' | 'transferLeadership' | 'backups' | 'whyNotCurrent'
   > {
   readonly space: Pick<MaintenanceParts['space'], 'quotaBytes'>
   store(): Omit<StoreView, 'compactRevision' | 'hashAt'>
@@ -94,9 +96,7 @@ export function memberRoutes(parts: MemberParts): Route[] {
       await moveLeader(parts, targetID, context)
       return { header: header() }
     }),
-    streaming(etcdMaintenance.snapshot, (stream, context) =>
-      sendSnapshot(parts, stream, context.metadata(REPORTS_BACKUP) === 'true'),
-    ),
+    streaming(etcdMaintenance.snapshot, (stream, context) => sendSnapshot(parts, stream, context)),
   ]
 }
 
@@ -164,15 +164,37 @@ function downgrade({ action, version }: DowngradeRequest) {
   throw new RpcError(Code.INVALID_ARGUMENT, 'etcdserver: invalid downgrade target version')
 }
 
-/** Streams a backup. This works without a leader, when this member's state matters most. */
+/**
+ * Streams a backup. Unlike etcd, the member first confirms that its state is current, unless the
+ * client waives that. A cut-off member would otherwise supply its old state to every backup.
+ */
 function sendSnapshot(
-  { backups, backend }: MemberParts,
+  { backups, backend, whyNotCurrent }: MemberParts,
   stream: BackupStream,
-  isReported: boolean,
+  context: Pick<CallContext, 'metadata'>,
 ): void {
-  if (backups === null) stream.fail(new RpcError(Code.UNIMPLEMENTED, NO_STORE))
-  else if (backend.caughtUp()) backups.send(stream, isReported)
-  else stream.fail(notServing())
+  if (backups === null) return stream.fail(new RpcError(Code.UNIMPLEMENTED, NO_STORE))
+  if (!backend.caughtUp()) return stream.fail(notServing())
+  const isReported = context.metadata(REPORTS_BACKUP) === 'true'
+  if (whyNotCurrent === undefined || context.metadata(ACCEPTS_STALE_BACKUP) === 'true')
+    return backups.send(stream, isReported)
+  let isClosed = false
+  stream.onClose(() => {
+    isClosed = true
+  })
+  void whyNotCurrent().then((why) => {
+    if (isClosed) return
+    if (why === null) backups.send(stream, isReported)
+    else stream.fail(mayBeOutdated(why))
+  })
+}
+
+/** The code is not UNAVAILABLE, after which etcd's client would retry without showing the text. */
+function mayBeOutdated(why: string): RpcError {
+  return new RpcError(
+    Code.FAILED_PRECONDITION,
+    `quorate: this member's state may be outdated (${why}): ask another member, or save what this one has with quorate snapshot save --consistency stale`,
+  )
 }
 
 /** Returns the store's hash, or 1 for 0 (an empty store): JSON omits 0, and etcd never sends it. */

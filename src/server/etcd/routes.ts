@@ -19,6 +19,7 @@ import { kvRoutes } from './kv-service.js'
 import { type LeaseParts, leaseRoutes } from './lease/lease-service.js'
 import {
   type HashTimes,
+  type MaintenanceParts,
   type MemberStatus,
   maintenanceRoutes,
   type StoreView,
@@ -52,6 +53,7 @@ export interface EtcdParts extends MemberView, Pick<WatchParts, 'refuses'> {
   readonly progressMs: number
   /** Serves backups. Null if there is no local store. */
   readonly backups: Backups | null
+  readonly whyNotCurrent?: MaintenanceParts['whyNotCurrent']
   /** Maximum number of watches of the node. Default 1,000,000. */
   readonly watchesMax?: number
   readonly times?: HashTimes & NonNullable<LeaseParts['times']>
@@ -92,6 +94,7 @@ export function etcdRoutesOf(parts: EtcdParts): Route[] {
       ...timed,
       ids,
       backups: parts.backups,
+      whyNotCurrent: parts.whyNotCurrent,
       store: () => store,
       transferLeadership: (to) => parts.transferLeadership(to),
       status: () => parts.status(),

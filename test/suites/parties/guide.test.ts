@@ -241,7 +241,8 @@ it('two survivors save the same backup, although one of them lagged', async () =
   await writesGoOn()
   await onAll(['n3', 'n4'], 'kill -KILL $REPLICA; wait $REPLICA || REPLICA=; rm -r data')
   await guide.on('n1', 'stop')
-  const save = 'quorate snapshot save - --data-dir data 2> /dev/null | sha256sum'
+  const save =
+    'quorate snapshot save - --data-dir data --consistency stale 2> /dev/null | sha256sum'
   expect(new Set(await onAll(['n1', 'n2'], save)).size).toBe(2)
   // No replica gets ready without a quorum, so `start` must not wait for that.
   await onAll(['n1', 'n2'], 'curl() { true; }; start; unset -f curl')
