@@ -5,6 +5,7 @@ import fs, {
   mkdirSync,
   mkdtempSync,
   promises,
+  readdirSync,
   rmSync,
   writeFileSync,
 } from 'node:fs'
@@ -18,6 +19,7 @@ import { readContents } from '../../../src/node/directory/directory-contents.js'
 import { soleConfig } from '../../../src/node/sole-node.js'
 import { restoreMember } from '../../../src/node/start/restore-member.js'
 import { planStart } from '../../../src/node/start-plan.js'
+import { openTables } from '../../../src/tables/index.js'
 import { backupOf } from '../backup/helpers.js'
 
 /** Calls `listener` after each removal, and each move into `dir`, until the result is called. */
@@ -86,6 +88,15 @@ it.each([
     await restore(dataDir)
     expect(readContents(dataDir).type).toBe('Member')
   }
+})
+
+it('tables reject an unfinished restore, and leave its directory unchanged', async () => {
+  const dataDir = join(root, 'tables')
+  mkdirSync(join(dataDir, 'restoring'), { recursive: true })
+  const db = openTables({ dataDir }, {}, { onError: () => {} })
+  await expect(db.open()).rejects.toMatchObject({ kind: 'Refused' })
+  await db.close()
+  expect(readdirSync(dataDir)).toEqual(['restoring'])
 })
 
 it('a rejected backup leaves no directory', async () => {
