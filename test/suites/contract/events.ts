@@ -51,9 +51,13 @@ export const EVENTS: Readonly<Record<string, Event>> = {
     appliesTo: ({ way }) => way.home === 'server',
     draw(scene, random) {
       const keepsToken = scene.protocol === 'raft' && chance(random, 0.3)
-      const bumpRevision = chance(random, 0.2) ? 1_000_000 : 0
-      // Over PBFT, only the revision reveals a restore to a watch (gaps.test.ts).
-      const mayOvertake = scene.protocol === 'raft' || scene.way.api === 'tables'
+      const bumpRevision = chance(random, 0.3) ? pick(random, [0, 1_000_000]) : undefined
+      const raises = bumpRevision !== 0
+      // PBFT rejects the backup's own token. A second restore of one file keeps the cluster id too.
+      const isRepeated = raises && chance(random, 0.3)
+      // Without a raise, only a new Raft cluster id or a lower revision reveals a restore to a watch.
+      const hasNewRaftId = scene.protocol === 'raft' && !keepsToken
+      const mayOvertake = raises || hasNewRaftId || scene.way.api === 'tables'
       const overtakes = mayOvertake && chance(random, 0.3)
       const isEarly = chance(random, 0.3)
       let backup: Restore
@@ -61,10 +65,13 @@ export const EVENTS: Readonly<Record<string, Event>> = {
         backup = await scene.site.backup!('n1')
       }
       return {
-        details: JSON.stringify({ keepsToken, bumpRevision, overtakes, isEarly }),
-        beforeProcedures: save,
+        details: JSON.stringify({ keepsToken, bumpRevision, isRepeated, overtakes, isEarly }),
+        async beforeProcedures() {
+          await save()
+          if (isRepeated) await restore(scene, backup, { keepsToken, bumpRevision })
+        },
         async afterProcedures() {
-          if (!isEarly) await save()
+          if (!isEarly && !isRepeated) await save()
           await writeOtherKeys(scene, LOST_REVISIONS)
         },
         async happen(changes) {
@@ -198,7 +205,11 @@ export function writeOtherKeys(scene: Scene, count: number): Promise<void> {
 export async function restore(
   scene: Scene,
   backup: Restore,
-  how: { readonly keepsToken: boolean; readonly bumpRevision: number; onDataLoss?(): void },
+  how: {
+    readonly keepsToken: boolean
+    readonly bumpRevision?: number | undefined
+    onDataLoss?(): void
+  },
 ): Promise<void> {
   const { site, protocol, servers: members } = scene
   const token = how.keepsToken ? FIRST_TOKEN : 'restored'

@@ -3,9 +3,9 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
-import { EtcdClient, type Watch } from '../../../src/client/index.js'
+import type { Watch } from '../../../src/client/index.js'
 import { CELLS, type PromiseName } from './cells.js'
-import { restore, writeOtherKeys } from './events.js'
+import { writeOtherKeys } from './events.js'
 import { createPki } from './pki.js'
 import { Scene } from './scene.js'
 import { onSimulatedSite } from './simulated-site.js'
@@ -16,29 +16,6 @@ import { WAYS } from './ways.js'
 const IDLE_MS = 12_000
 
 const GAPS: Partial<Record<PromiseName, Record<string, (scene: Scene) => Promise<void>>>> = {
-  procedures: {
-    async 'a watch skips a change if the restored cluster is ahead of it'(scene) {
-      const { site, protocol } = scene
-      const { etcd } = await scene.start()
-      // A repeated restore of one file keeps the cluster id.
-      const how = { keepsToken: protocol === 'raft', bumpRevision: 0 }
-      const backup = await site.backup!('n1')
-      await restore(scene, backup, how)
-      await writeOtherKeys(scene, 10)
-      const options = { endpoints: etcd!.endpoints, ...site.reachFrom!('watcher') }
-      const watch = scene.own(new EtcdClient(options)).watch('watched')
-      await watch.created
-
-      const heal = site.cut('watcher', { direction: 'out', links: 'all' })
-      await restore(scene, backup, how)
-      await scene.asOtherApplication((other) => other.put('watched', 'skipped'))
-      await writeOtherKeys(scene, 20)
-      heal()
-      await sleep(IDLE_MS)
-      await etcd!.put('watched', 'next')
-      expect(String((await watch.next()).value?.events[0]?.kv.value)).toBe('next')
-    },
-  },
   watches: {
     async 'an idle watch ends if it reconnects right after a compaction'(scene) {
       const { etcd } = await scene.start()

@@ -35,7 +35,9 @@ const PROCEDURES: Readonly<Record<string, Procedure>> = {
     api: 'EtcdClient',
     notices: 'each, in order',
     async run({ etcd }, notice, signal) {
-      for await (const { events } of etcd!.watch('watched', { startRevision: 1, signal }))
+      // An earlier restore may have compacted revision 1.
+      const startRevision = (await etcd!.get('watched'))!.createRevision
+      for await (const { events } of etcd!.watch('watched', { startRevision, signal }))
         for (const { kv } of events) notice(kv.value.toString())
     },
     change: (etcd, change) => etcd.put('watched', change),

@@ -11,7 +11,7 @@ import { embed, startEmbeddedNode } from '../../../src/node/create-node.js'
 import { Gateway } from '../../../src/node/gateway/gateway.js'
 import { readKeys } from '../../../src/node/protocols/key-files.js'
 import { writeDirectoryFiles } from '../../../src/node/restore/data-dir.js'
-import { loadBackupState } from '../../../src/node/restore/restore.js'
+import { loadBackupState, raiseOf } from '../../../src/node/restore/restore.js'
 import { BUCKET_URL, SimBucket } from '../../../src/node-sim/archive/bucket.js'
 import { type Cluster, DATA_DIR } from '../../../src/node-sim/cluster.js'
 import { CLIENT_PORT, PEER_PORT } from '../../../src/node-sim/member.js'
@@ -105,8 +105,9 @@ function siteOf(cluster: Cluster, isSeeded: boolean): Site {
       return (target, bumpRevision) => {
         const { disk } = member(target.owner.nodeId)
         disk.process = outside
-        const state = loadBackupState(backup, target, { bumpRevision, warn() {} })
-        return writeDirectoryFiles(state, target, target.dataDir, disk, SEGMENTS.segmentBytes)
+        const state = loadBackupState(backup, target, { warn() {} })
+        const raised = { ...target, raise: raiseOf(state, target, { bumpRevision }) }
+        return writeDirectoryFiles(state, raised, target.dataDir, disk, SEGMENTS.segmentBytes)
       }
     },
     cut(name, { direction, links }) {

@@ -25,7 +25,7 @@ export interface Cut {
 }
 
 /** Writes the saved state into the empty directory of a stopped member. */
-export type Restore = (target: RestoreDestination, bumpRevision: number) => Promise<void>
+export type Restore = (target: RestoreDestination, bumpRevision?: number) => Promise<void>
 
 export interface Site {
   /** Only then does a cell judge how long something takes. */
