@@ -47,7 +47,7 @@ describe.each([
     await untilAllEnabled(cluster)
   })
 
-  it('an upgraded cluster enables the baseline without `upgrade finish`', async () => {
+  it('an upgraded cluster enables only the baseline without `upgrade finish`', async () => {
     const cluster = await testCluster(options)
     onTestFinished(() => cluster.close())
     for (const node of cluster.nodes) {
@@ -61,5 +61,7 @@ describe.each([
       await expect
         .poll(() => Object.keys(identityOf(node).enabled), { timeout: 60_000 })
         .toEqual([...BASELINE])
+    await upgrade(cluster, 'finish')
+    await untilAllEnabled(cluster)
   })
 })

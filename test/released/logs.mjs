@@ -7,6 +7,7 @@ const MODULES = [
   'consensus/admin-change',
   'consensus/features',
   'consensus/maintenance-vote',
+  'consensus/raise-command',
   'gen/etcd/api/etcdserverpb/rpc',
   'machine/answers',
   'machine/backup/machine-snapshot',
@@ -20,6 +21,8 @@ const MODULES = [
 ]
 const EMPTY = new Uint8Array(0)
 const START_MS = 1_700_000_000_000
+/** A time that a revision raise accepts. It rejects START_MS as too early. */
+const RAISE_MS = 1_900_000_000_000
 const ENTRY_INTERVAL_MS = 100
 const VOTERS = { epoch: 0, needed: 2, formerKeys: [] }
 const keyOf = (n) => new Uint8Array(32).fill(n)
@@ -101,6 +104,16 @@ const RULES = {
     log.open(SIGNED).send('Put', { key: 'key' })
     log.append({ ...SIGNED, readOnly: true, command: log.command('Range', { key: 'key' }) })
   },
+  revisionRaise(log, half) {
+    const client = log.open()
+    if (half === 2) log.append(log.code.raiseRequest({ type: 'RequireRaise' }, 1))
+    for (const ms of [START_MS, RAISE_MS]) {
+      log.append(log.code.raiseRequest({ type: 'Raise', clockUs: ms * 1_000 }, ms))
+      client.send('Put', { key: 'key' })
+    }
+    // The raise also covers the id of a new session.
+    log.open()
+  },
 }
 
 /** Returns the logs, each with the outcomes that the state machine of `build` gives it. */
@@ -115,10 +128,12 @@ export async function recordLogs(build) {
     write(log, 2)
     return log
   })
-  return [...logs, restored(code, false), restored(code, true)].map((log) => {
-    const { name, isCustom, snapshot, entries } = log
-    return { name, isCustom, snapshot, entries, outcomes: replay(code, log) }
-  })
+  return [...logs, restored(code, false), restored(code, true), raisedByAgreedTime(code)].map(
+    (log) => {
+      const { name, isCustom, snapshot, entries } = log
+      return { name, isCustom, snapshot, entries, outcomes: replay(code, log) }
+    },
+  )
 }
 
 function featuresBefore({ FEATURES }, feature) {
@@ -135,6 +150,20 @@ function restored(code, hasGrace) {
   log.snapshot = hexOf(joined(code.machineSnapshot(store, 0, new Set(features))))
   for (const [i, time] of [0, START_MS, START_MS + 11_000, START_MS + 14_000].entries())
     log.entries.push({ index: i + 1, time, requests: [] })
+  return log
+}
+
+/** A restored PBFT cluster raises its revision in the first entry that has a valid time. */
+function raisedByAgreedTime(code) {
+  const log = new Log(code, 'a revision raise by the agreed time')
+  const pending = { clock: 'AgreedTime', revisionMin: 0 }
+  const snapshot = code.machineSnapshot(new code.Store(), 0, code.SUPPORTED_FEATURES, pending)
+  log.snapshot = hexOf(joined(snapshot))
+  for (const time of [START_MS, RAISE_MS]) {
+    log.time = time
+    log.append({ ...SIGNED, readOnly: true, command: log.command('Range', { key: 'key' }) })
+    log.append(SIGNED)
+  }
   return log
 }
 

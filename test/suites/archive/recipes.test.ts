@@ -333,7 +333,9 @@ it('two releases take turns on an archive with an undo', { timeout: 900_000 }, a
   await visit(unused, undefined, released)
   await visit(unused)
   await visit(unused, 'd', released)
+  // Each of these deploys raises the revision.
   expect(await visit(own, 'e')).toBe('abcde')
+  expect(await visit(own, 'f')).toBe('abcdef')
   const listed = await node(
     join(folder, 'bin/quorate.js'),
     'snapshot',
@@ -343,5 +345,6 @@ it('two releases take turns on an archive with an undo', { timeout: 900_000 }, a
     '--json',
   )
   expect(JSON.parse(listed)).toEqual(await spansOf(own.archive))
-  expect(await visit(own, undefined, released)).toBe('abcde')
+  expect(await visit(own, 'g', released)).toBe('abcdefg')
+  expect(await visit(own)).toBe('abcdefg')
 })

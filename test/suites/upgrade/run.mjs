@@ -11,6 +11,7 @@ import { AUTO_JOIN, createCluster } from '../../released/clusters.mjs'
 import { archiveFlags, upgradeArchived } from './archive.mjs'
 import { upgradeHealed } from './auto-join.mjs'
 import { upgradeEmbedded } from './embedded.mjs'
+import { forceUnfinished } from './forced.mjs'
 import { buildLastRelease } from './last-release.mjs'
 import { addAfterUpgrade } from './new-members.mjs'
 import { FINISHED } from './rolling.mjs'
@@ -26,6 +27,7 @@ const CASES = [
   ...FINISHED,
   ...UNFINISHED,
   { name: 'new-members', work: addAfterUpgrade },
+  { name: 'forced', work: forceUnfinished, protocols: ['raft'] },
   { name: 'users', work: upgradeWithUsers },
   { name: 'embedded', work: upgradeEmbedded },
   { name: 'tables', work: upgradeTables },
