@@ -42,8 +42,8 @@ export const BUGS: Bugs = {
   },
   'archive-continues-a-stranger': {
     file: 'node/archive/journal.ts',
-    find: 'if (revision > this.store.revision) return false',
-    replace: 'if (revision > this.store.revision) return true',
+    find: 'if (isSkipped || revision > this.store.revision) return false',
+    replace: 'if (isSkipped || revision > this.store.revision) return !isSkipped',
     why: 'An old copy of a directory appends its changes to the history of its original.',
     caughtBy: { test: { file: 'archive/writers.test.ts', title: 'a lower revision' } },
   },

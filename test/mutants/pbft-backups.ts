@@ -139,8 +139,8 @@ export const BUGS: Bugs = {
   },
   'restore-without-first-features': {
     file: 'node/restore/data-dir.ts',
-    find: '[...needed, ...featuresAt(genesis)]',
-    replace: '[...needed]',
+    find: '[...needed, ...ofRaise, ...featuresAt(owner.genesis)]',
+    replace: '[...needed, ...ofRaise]',
     why: 'A restored cluster has no quota, and confirms no backups.',
     caughtBy: { test: { file: 'restore/users.test.ts', title: 'the features of the file' } },
   },

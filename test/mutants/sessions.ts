@@ -28,9 +28,8 @@ export const BUGS: Bugs = {
   },
   'leases-wait-for-a-command': {
     file: 'machine/machine.ts',
-    find: '    const advancing = this.#steps.advanceInSteps(context)',
-    replace:
-      '    const advancing = entry.requests.length > 0 ? this.#steps.advanceInSteps(context) : null',
+    find: 'const advancing = this.raise.pending === null ?',
+    replace: 'const advancing = this.raise.pending === null && entry.requests.length > 0 ?',
     why: "An entry without requests does not advance the machine's time, so leases in an idle cluster never expire.",
     caughtBy: { mode: 'raft-etcd' },
   },
@@ -109,6 +108,8 @@ export const BUGS: Bugs = {
   if (tally.ballots.size > 0) yield* frames.frame(TALLY, encodeTally(tally))
   if (lastChange !== null) yield* frames.frame(LAST_CHANGE, encodeLastChange(lastChange))
   if (stateHash !== null) yield* frames.frame(STATE_HASH, utf8Encode(stateHash))
+  const { raise = NEVER_RAISED } = place
+  if (hasRaise(raise)) yield* frames.frame(RAISE, encodeRaiseState(raise))
   for (const batch of writeSessions(view, snapshotBatchBytes)) yield* frames.frame(SESSIONS, batch)
 `,
     replace: `varint(0).finish())

@@ -43,8 +43,8 @@ export const BUGS: Bugs = {
   },
   'machine-applies-with-its-own-version': {
     file: 'machine/machine.ts',
-    find: '      version: this.#cluster.version,\n    }\n    const advancing',
-    replace: '      version: this.identity.version,\n    }\n    const advancing',
+    find: '      version: this.#cluster.version,\n    }\n    if (this.raise',
+    replace: '      version: this.identity.version,\n    }\n    if (this.raise',
     why: 'New code replays old entries by its new rules, so a deploy changes the past.',
     caughtBy: { mode: 'raft-deploys' },
   },

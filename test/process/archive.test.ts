@@ -63,7 +63,8 @@ it('restores the newest state, a time and a revision, and goes on after an undo'
   expect(await byRevision.client.roleList()).toMatchObject({ roles: ['readers'] })
   expect(await byRevision.client.timeToLive(lease.id)).toMatchObject({ grantedTTL: 600 })
   const flags = ['--name=n1', `--data-dir=${join(root, 'undone')}`, `--at=${before.toISOString()}`]
-  const restored = await quorate(['snapshot', 'restore', archive, ...flags])
+  // Without a raise, as in earlier releases, the archive gets some revisions twice.
+  const restored = await quorate(['snapshot', 'restore', archive, ...flags, '--bump-revision=0'])
   expect(restored.stdout).toContain(`revision ${revision}, keys: 2, as of`)
   node = await archiving('undone', own)
   await node.client.put('later', '1')

@@ -179,17 +179,19 @@ describe('a node that joins by itself', () => {
     for (const node of cluster.nodes) node.start({ flags: [from] })
     await waits(cluster, n1, 'no peer knows a cluster')
     const flags = [from, '--bootstrap', '--restore-bump-revision=1000']
+    const restoredAtUs = Date.now() * 1_000
     await Promise.all(cluster.nodes.map((node) => node.restart({ flags })))
     expect((await cluster.statusOf('n1'))?.configuration?.voters).toHaveLength(3)
     expect(await stored(cluster)).toBe('kept')
-    await quorate(cluster, 'put', 'key', 'later')
+    const { header } = JSON.parse(await quorate(cluster, 'put', 'key', 'later', '-w', 'json'))
+    expect(header.revision).toBeGreaterThan(restoredAtUs)
 
     await voters(cluster, cluster.names)
     await wipe(n1)
     n1.start({ flags })
     await voters(cluster, cluster.names)
     const { kvs } = JSON.parse(await quorate(cluster, 'get', 'key', '-w', 'json'))
-    expect(kvs).toMatchObject([{ value: btoa('later'), mod_revision: 1003 }])
+    expect(kvs).toMatchObject([{ value: btoa('later'), mod_revision: header.revision }])
   })
 
   it('works in a program with a machine of its own: restore, scale, and an aborted wait', {

@@ -375,7 +375,8 @@ async function stateOf(client) {
 
 async function restored(restoreFrom, wanted, read) {
   const options = { dataDir: newDirectory(), listenClient: '127.0.0.1:0', log: QUIET }
-  const one = await createNode({ ...options, restoreFrom, ...wanted })
+  // Keep the revisions, because the callers compare them with the original's.
+  const one = await createNode({ ...options, restoreFrom, restoreBumpRevision: 0, ...wanted })
   const client = new EtcdClient({ endpoints: [one.clientEndpoint], user: ROOT })
   try {
     return await read(client)

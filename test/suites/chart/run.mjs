@@ -179,6 +179,7 @@ for (const [values, reason] of [
   [{ backup: { keep: 0 } }, /keep/],
   [{ archive: { to: '/archive' } }, /archive/],
   [{ restore: { from: '/backups' } }, /from/],
+  [{ restore: { bumpRevision: -1 } }, /bumpRevision/],
   [{ tls: { issuerRef: { kind: 'Issuer' } } }, /issuerRef/],
   [{ compaction: { mode: 'revision' } }, /number of revisions/],
   [{ bootstrap: true }, /only for hooks=false/],
@@ -201,6 +202,18 @@ test('the manifest and the versions are current', () => {
     assert.ok(readFileSync(path, 'utf8').includes(`quorate:${version}`), path)
   assert.ok(readFileSync('docs/helm.md', 'utf8').includes(`version: ${version},`))
   assert.doesNotMatch(readFileSync('deploy/kubernetes.yaml', 'utf8'), /kind: Secret|BOOTSTRAP:/)
+})
+
+test('a restore passes a bump only if one is set, even if it is 0', async () => {
+  const { restore, backup } = VARIANTS['a restore']
+  const bumpOf = async (bumpRevision) => {
+    const objects = await renderBeside([], { backup, restore: { ...restore, bumpRevision } })
+    return variablesOf(objects).QUORATE_RESTORE_BUMP_REVISION
+  }
+  assert.equal(await bumpOf(undefined), undefined)
+  assert.equal(await bumpOf(null), undefined)
+  assert.equal(await bumpOf(0), '0')
+  assert.equal(await bumpOf(1_000_000_000), '1000000000')
 })
 
 test('only `helm install` forms a cluster, and only with the permission of its hook', async () => {

@@ -140,6 +140,7 @@ it('Quorate starts from a snapshot of etcd, and from its db file', async () => {
       'n1',
       '--data-dir',
       join(dir, to),
+      '--bump-revision=0',
       ...flags,
     )
   await restore(file, 'restored')
@@ -162,6 +163,7 @@ it.each(['raft', 'pbft'] as const)(
     await writeFile(file, backupOf(machine))
     const { root, nodes } = await stoppedCluster({ protocol, program: MAIN })
     const signing = protocol === 'pbft' ? ['--cluster-file', join(root, 'cluster.json')] : []
+    const beganUs = Date.now() * 1_000
     const members = await Promise.all(
       nodes.map(async (node) => {
         const { name, dataDir, initialCluster } = node
@@ -179,7 +181,8 @@ it.each(['raft', 'pbft'] as const)(
       }),
     )
     for (const answer of answers) expect(answer).toEqual(answers[0])
-    expect(answers[0]?.slice(1)).toEqual([machine.revision, 600, 30])
+    expect(answers[0]?.[1]).toBeGreaterThanOrEqual(beganUs)
+    expect(answers[0]?.slice(2)).toEqual([600, 30])
     await members[1]?.client.put('k1', 'new')
     expect(String((await members[2]?.client.get('k1'))?.value)).toBe('new')
     await Promise.all(members.map((member) => member.stop()))

@@ -67,7 +67,6 @@ export class ControlPlane {
       quorate([
         ...['snapshot', 'restore', file, '--name', name],
         ...['--data-dir', join(folder, 'data'), '--initial-cluster', members.join()],
-        ...['--bump-revision', '1000000000', '--mark-compacted'],
       ])
     }
     await this.#startStore()

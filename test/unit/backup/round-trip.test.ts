@@ -104,21 +104,22 @@ describe('a restored store', () => {
   put({ key: 'a', value: '2', lease: '7' })
   const file = backupOf(machine)
 
-  test('continues from a later revision', () => {
-    const later = restored(file, { bumpRevision: 1_000 })
-    expect(later.revision).toBe(1_003)
-    expect(speak(later).put({ key: 'b' })).toMatchObject({ header: { revision: 1_004 } })
+  test('keeps its revision and history without a raise', () => {
+    const later = restored(file)
+    expect(speak(later).put({ key: 'b' })).toMatchObject({ header: { revision: 4 } })
     expect(speak(later).list({ key: 'a', revision: 2 })).toEqual(['a=1'])
   })
 
-  test('has no readable history once it is marked as compacted', () => {
-    const later = restored(file, { bumpRevision: 1_000, markCompacted: true })
-    expect(later.compactRevision).toBe(1_003)
+  test('continues from the raised revision, and has no readable history', () => {
+    const later = restored(file)
+    later.raiseRevision(1_003, 1)
+    expect([later.revision, later.compactRevision]).toEqual([1_003, 1_003])
     expect(later.eventsSince(1_002, 1)).toBeNull()
     expect(speak(later).list({ key: 'a' })).toEqual(['a=2'])
     expect(speak(later).list({ key: 'a', revision: 3 })).toEqual([
       '11 etcdserver: mvcc: required revision has been compacted',
     ])
+    expect(speak(later).put({ key: 'b' })).toMatchObject({ header: { revision: 1_004 } })
   })
 
   test('restarts the TTL of each lease', () => {

@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest'
 import { soleMemberRecords } from '../../../src/consensus/raft/index.js'
 import { checkState } from '../../../src/consensus/raft/invariants.js'
+import { raiseRequest } from '../../../src/consensus/raise-command.js'
 import { append, BOOTSTRAP, hard, INITIAL, recovered } from '../../support/raft-life.js'
 
 it('a node that becomes the only member commits all of its log alone', () => {
@@ -13,9 +14,16 @@ it('a node that becomes the only member commits all of its log alone', () => {
     { type: 'Append', entries: [change] } as const,
   ]
   const self = { id: 'n1', uid: 'u-n1' }
-  const added = soleMemberRecords(recovered(records).state, self)
+  const requests = [raiseRequest({ type: 'RequireRaise' }, 1)]
+  const added = soleMemberRecords(recovered(records).state, self, requests)
+  expect(added.at(-1)).toMatchObject({
+    entries: [
+      { index: 7, requests, configuration: null },
+      { index: 8, requests: [], configuration: { voters: ['n1'] } },
+    ],
+  })
   const core = recovered([...records, ...added])
-  expect(core.status()).toMatchObject({ term: 4, lastIndex: 7, commitIndex: 1 })
+  expect(core.status()).toMatchObject({ term: 4, lastIndex: 8, commitIndex: 1 })
   expect(core.state.agreedTime).toBe(900)
 
   let batch = 0
@@ -25,7 +33,7 @@ it('a node that becomes the only member commits all of its log alone', () => {
       else expect(effect.type).not.toBe('Send')
   core.step({ type: 'Persisted', batch })
   core.step({ type: 'Persisted', batch: core.state.batch })
-  expect(core.status()).toMatchObject({ role: 'leader', lastIndex: 8, commitIndex: 8 })
+  expect(core.status()).toMatchObject({ role: 'leader', lastIndex: 9, commitIndex: 9 })
   expect(core.status().configuration).toMatchObject({ members: [self], voters: ['n1'] })
   checkState(core.state)
 })

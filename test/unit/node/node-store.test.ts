@@ -5,7 +5,14 @@ import { NodeStore } from '../../../src/node/embedded/node-store.js'
 import type { Node } from '../../../src/node/node.js'
 
 function storeOf(
-  { voters = ['a'], votersOutgoing = [], applied = 5, type = '', ...status } = {},
+  {
+    voters = ['a'],
+    votersOutgoing = [],
+    applied = 5,
+    type = '',
+    isPending = false,
+    ...status
+  } = {},
   principal?: Uint8Array,
   kv = new KvMachine(),
 ) {
@@ -17,7 +24,8 @@ function storeOf(
   const ask = async () => ({ type })
   const client = { commandTimeoutMs: 1_000, read: ask, submit: ask, caughtUp: () => true }
   const protocol = { submitting: { requestSigner: principal && { principal } } }
-  return NodeStore.of({ replica, protocol, requests: { users: {}, client } } as unknown as Node)
+  const requests = { users: {}, client, raise: { isPending } }
+  return NodeStore.of({ replica, protocol, requests } as unknown as Node)
 }
 
 it('is current as the only voter', () => {
@@ -31,6 +39,7 @@ it.each<[string, object]>([
   ['it is a learner', { role: 'learner', leader: 'b', voters: ['b'] }],
   ['no entry of its term is committed', { settled: { index: 5, term: 1 } }],
   ['a committed entry is not applied', { applied: 4 }],
+  ['a revision raise is pending', { isPending: true }],
 ])('is not current if %s', (_, state) => {
   expect(storeOf(state)?.isCurrent).toBe(false)
 })
