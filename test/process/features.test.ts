@@ -2,7 +2,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import type { LocalCluster } from '../../src/cli/local/cluster.js'
+import { LocalCluster } from '../../src/cli/local/cluster.js'
 import { EtcdClient } from '../../src/client/index.js'
 import { BASELINE, FEATURES, releaseOf, SUPPORTED_FEATURES } from '../../src/consensus/features.js'
 import { quorate, testCluster } from './support/cluster.js'
@@ -48,10 +48,13 @@ describe.each([
   })
 
   it('an upgraded cluster enables only the baseline without `upgrade finish`', async () => {
-    const cluster = await testCluster(options)
+    const cluster = await LocalCluster.create(options)
     onTestFinished(() => cluster.close())
     for (const node of cluster.nodes) {
-      await node.stop('SIGTERM')
+      // Start each node alone, because a PBFT quorum would enable every feature at once.
+      node.start()
+      await expect.poll(() => identityOf(node).formedBy, { timeout: 60_000 }).toBe(NEWEST)
+      await node.stop('SIGKILL')
       // Older files do not say which release formed the cluster.
       writeFileSync(fileOf(node), JSON.stringify({ ...identityOf(node), formedBy: undefined }))
     }
