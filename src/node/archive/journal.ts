@@ -127,7 +127,7 @@ export class Journal implements StoreFollower {
   }
 
   /** Returns the raise between this restore point and the store's current state, or null. */
-  raiseAfter({ revision }: RestorePoint): RecordedRaise | null {
+  raiseAfter({ revision }: Pick<RestorePoint, 'revision'>): RecordedRaise | null {
     return revision < (this.#raise?.to.revision ?? 0) ? this.#raise : null
   }
 

@@ -128,7 +128,12 @@ export class ArchiveWriter {
     const { journal } = this.#context
     if (journal === null || this.head === null) return false
     if (this.#piece !== null || !journal.seek(this.head) || journal.first !== undefined) return true
-    return !this.ancestry.isRestored && journal.raiseAfter(this.head) !== null
+    return !this.ancestry.isRestored && this.lacksRaise
+  }
+
+  /** True if this process has raised the revision, and the archive has no backup since. */
+  get lacksRaise(): boolean {
+    return this.#context.journal?.raiseAfter(this.head ?? { revision: 0 }) != null
   }
 
   /** The store's newest revision whose data the archive has, or 0. */

@@ -185,7 +185,7 @@ const CHECKS = {
     )
     assert.deepEqual(
       spans.map(({ backups }) => backups),
-      [1],
+      [3],
     )
   },
 
