@@ -30,8 +30,9 @@ export async function refuseIfBehindArchive(
   const { config, dataDir, data, host, life, log } = node
   const { members, voters, votersOutgoing } = core.configuration
   const isSoleVoter = [...voters, ...votersOutgoing].every((id) => id === node.name)
-  if (!isSoleVoter || voters.length === 0 || startsNewCluster(node, core)) return
+  if (!isSoleVoter || voters.length === 0) return
   data.ownBranches.load()
+  if (startsNewCluster(node, core)) return
   const state: WriterState = {
     members: memberDigests(members),
     // A sole voter commits its whole log.
@@ -63,12 +64,15 @@ export async function refuseIfBehindArchive(
  * True for the first run of an empty, restored or forced directory. The operator has just chosen
  * that state, and the node may fork the archive.
  */
-function startsNewCluster({ config, dataDir }: Node, core: CoreStatus): boolean {
-  const { restoredFrom, starts, newCluster } = dataDir.identity
+function startsNewCluster({ config, dataDir, data }: Node, core: CoreStatus): boolean {
+  const { restoredFrom, archiveOrigin, starts, newCluster } = dataDir.identity
   // `--force-new-cluster` appends a configuration, and each election appends an entry after it.
   const isForced = newCluster !== undefined && core.configuredAt === core.lastIndex
   // A restore counts as the first startup. Those after the second may not be counted.
-  const isRestored = restoredFrom !== undefined && starts === 2 && dataDir.isCounted
+  const isFirstRun = starts === 2 && dataDir.isCounted
+  // A restored file starts a branch as soon as it reaches an archive, so it has not reached one yet.
+  const isUnarchivedFile = archiveOrigin === undefined && data.ownBranches.isEmpty
+  const isRestored = restoredFrom !== undefined && (isFirstRun || isUnarchivedFile)
   return isForced || isRestored || config.hasFormed !== true
 }
 

@@ -124,6 +124,14 @@ describe('starts', { tags: 'slow' }, () => {
     expect(await run(restored)).toMatch(/^a?x$/)
   })
 
+  it('a restored file that was inspected without the archive', async () => {
+    const { archive } = await overtaken()
+    const restoreFrom = join(archive, 'backups', readdirSync(join(archive, 'backups')).sort()[0]!)
+    const dataDir = folderWith()
+    await run({ dataDir, restoreFrom })
+    expect(await run({ dataDir, archive }, 'x')).toMatch(/^a?x$/)
+  })
+
   it('an empty directory', async () => {
     const { archive } = await overtaken()
     expect(await run({ archive }, 'x')).toBe('x')
