@@ -169,6 +169,8 @@ export class SessionMachine {
       return entry.requests.map((request) => this.storedAnswer(request) ?? EMPTY)
     assert(entry.index === this.#appliedIndex + 1, 'entries applied out of order')
     this.#isBetweenEntries = false
+    // A null batch has no time of its own, and a custom machine is restored with its backup's.
+    const hasNewTime = entry.time > this.#time
     this.#time = Math.max(this.#time, entry.time)
     this.#sessions.expire(this.#time)
     this.#sessions.isFair = this.#cluster.features.has('userSessions')
@@ -178,7 +180,8 @@ export class SessionMachine {
       features: this.#cluster.features,
       version: this.#cluster.version,
     }
-    if (this.raise.pending?.clock === 'AgreedTime') this.#raiseTo(this.#time * 1_000, entry.index)
+    if (this.raise.pending?.clock === 'AgreedTime' && hasNewTime)
+      this.#raiseTo(entry.time * 1_000, entry.index)
     // Expire nothing before the raise, because that would create a revision.
     const advancing = this.raise.pending === null ? this.#steps.advanceInSteps(context) : null
     if (advancing !== null) yield* advancing

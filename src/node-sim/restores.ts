@@ -117,7 +117,7 @@ export class RestoreWorkload {
     const terms = this.#terms
     while (await this.#cluster.pause(100))
       for (const { node, label } of this.#ready) {
-        const term = present(node).replica.fencingTerm
+        const term = present(node).requests.raise.fencingTerm
         check(
           term > terms.before,
           'fencing',

@@ -148,16 +148,17 @@ export async function startEmbeddedNode(
   return node
 }
 
-function statusOf({ replica, protocol, members, status, data }: Node): QuorateNodeStatus {
+function statusOf(node: Node): QuorateNodeStatus {
+  const { replica, protocol, requests, members, status, data } = node
   const archive = data.archiver?.status()
-  const { core, leader, fencingTerm: term } = replica
+  const { core, leader } = replica
   const appliedIndex = replica.appliedIndex()
   // Hash a custom state machine only on access, as it may have to read all of its state. The
   // key-value store keeps its hash up to date.
   let stateHash = replica.kv === null ? undefined : (replica.stateHash() ?? '')
   const result = {
     role: core?.role ?? protocol.firstRole,
-    term,
+    term: requests.raise.fencingTerm,
     leader: leader === null ? null : members.nameOf(leader),
     commitIndex: core?.commitIndex ?? 0,
     appliedIndex,

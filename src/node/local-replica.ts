@@ -78,11 +78,6 @@ export class LocalReplica {
     return this.core?.term ?? 0
   }
 
-  /** The term that applications see. Unlike `term`, it does not fall after a restore. */
-  get fencingTerm(): number {
-    return this.machine.raise.raisedTo + this.term
-  }
-
   get features(): Features {
     return this.running === null ? NO_FEATURES : this.machine.features
   }

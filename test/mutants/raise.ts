@@ -17,9 +17,9 @@ export const BUGS: Bugs = {
     caughtBy: { mode: 'raft-restores' },
   },
   'term-falls-after-restore': {
-    file: 'node/local-replica.ts',
-    find: 'this.machine.raise.raisedTo + this.term',
-    replace: 'this.term',
+    file: 'node/requests/revision-raise.ts',
+    find: 'this.#raisedTo + term',
+    replace: 'term',
     why: 'A leader of the restored cluster has a lower fencing token than an earlier leader.',
     caughtBy: { mode: 'raft-restores' },
   },

@@ -13,7 +13,7 @@ export interface QuorateNodeStatus {
   readonly role: string
   /**
    * The Raft term or PBFT view, plus the clock in microseconds at the last restore or forced
-   * cluster. It increases with each leader change.
+   * cluster. It increases with each leader change, and is 0 while a starting node does not know it.
    */
   readonly term: number
   /** The name of the leader or primary, or null if this node knows none. */

@@ -31,7 +31,7 @@ export function clockError(wallMs: number, raise: PendingRaise, highest: number)
   const advice = {
     ClockTooEarly: 'is before this release. Set the clock, and try again',
     ClockTooLate: 'gives a revision above 2^53. Set the clock, and try again',
-    ClockBehindData: `does not exceed ${highest}, which the old cluster has used. Set the clock, and try again. If it is right, see docs/reference/backups.md#revisions`,
+    ClockBehindData: `does not exceed ${highest}, which the old cluster has used. Set the clock, and try again. If it is right, wait until ${timeText(highest / 1_000)}, or see docs/reference/backups.md#revisions`,
   }[target]
   return new NodeError(
     1,
@@ -73,7 +73,24 @@ export class RevisionRaise {
     else this.#waiting.push({ deadline: this.#node.life.clock.now() + timeoutMs, resume, reject })
   }
 
+  /**
+   * The term that applications see. Unlike the protocol's, it does not fall after a restore. It is 0
+   * while the raise is pending.
+   */
+  get fencingTerm(): number {
+    const { running, term } = this.#node.replica
+    return running === null || this.isPending ? 0 : this.#raisedTo + term
+  }
+
+  get #raisedTo(): number {
+    const { replica, dataDir } = this.#node
+    return Math.max(replica.machine.raise.raisedTo, dataDir.identity.raisedTo ?? 0)
+  }
+
   tick(now: number): void {
+    const { dataDir, life } = this.#node
+    if (this.#raisedTo > (dataDir.identity.raisedTo ?? 0))
+      dataDir.setRaisedTo(this.#raisedTo).catch(life.fail)
     if (this.isPending) {
       this.#reject(RAISE_PENDING, now)
       this.#propose()

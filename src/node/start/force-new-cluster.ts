@@ -70,8 +70,9 @@ async function beginAlone(
     else log.warn({ cluster: before.id }, text)
     return await readMembers(path, disk)
   }
-  // The revision is known only after the log is applied, so the running node checks again.
-  const wrongClock = clockError(life.clock.wall(), { clock: 'Command', revisionMin: 0 }, 0)
+  // The exact revision is known only after the log is applied, so the running node checks again.
+  const { raisedTo = 0 } = dataDir.identity
+  const wrongClock = clockError(life.clock.wall(), { clock: 'Command', revisionMin: 0 }, raisedTo)
   if (wrongClock !== null) {
     await dataDir.uncount()
     throw wrongClock

@@ -1,11 +1,15 @@
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { utf8Encode } from '../../../src/base/utf8.js'
 import type { Request } from '../../../src/consensus/contract.js'
 import { featureSet } from '../../../src/consensus/features.js'
 import { raiseRequest } from '../../../src/consensus/raise-command.js'
 import { requestProblem } from '../../../src/consensus/request-validation.js'
 import { decodeAnswer } from '../../../src/machine/answers.js'
-import { machineSnapshot } from '../../../src/machine/backup/machine-snapshot.js'
+import {
+  customMachineSnapshot,
+  machineSnapshot,
+} from '../../../src/machine/backup/machine-snapshot.js'
+import { exportMachine, importMachine } from '../../../src/machine/backup/own-machine.js'
 import { KvMachine } from '../../../src/machine/kv/kv-machine.js'
 import { Store } from '../../../src/machine/kv/store.js'
 import { SessionMachine } from '../../../src/machine/machine.js'
@@ -15,6 +19,7 @@ import {
   type PendingRaise,
 } from '../../../src/machine/raise.js'
 import { raiseOf } from '../../../src/node/restore/restore.js'
+import { newJournal } from '../../../src/node-sim/archive/instance.js'
 import { speak } from './helpers.js'
 
 const NOW_MS = Date.UTC(2030, 0, 1)
@@ -128,6 +133,19 @@ describe('a raise by the agreed time', () => {
     expect(kv.hashIgnoringRaise()).toBe(kv.hash())
   })
 
+  test("does not take the time of a custom machine's backup", () => {
+    const old = new SessionMachine(newJournal())
+    old.applyEntry({ index: 1, time: NOW_MS, requests: [] })
+    const bytes = Buffer.concat([...exportMachine(old, 'old')])
+    const read = (at: number, length: number) => bytes.subarray(at, at + length)
+    const machine = new SessionMachine(newJournal())
+    const first = customMachineSnapshot(importMachine({ bytes: bytes.length, read }), 0, pending)
+    machine.restore(Array.from(first, (chunk) => chunk.slice()))
+    machine.applyEntry({ index: 1, time: 0, requests: [] })
+    machine.applyEntry({ index: 2, time: NOW_MS + 9, requests: [] })
+    expect(machine.raise.raisedTo).toBe(NOW_US + 9_000)
+  })
+
   test('ignores the null batch of a view change, which has no time', () => {
     const { kv, machine, apply } = restored(pending)
     apply(0)
@@ -160,7 +178,9 @@ describe('a restore', () => {
     )
   })
 
-  test('accepts a backup that is ahead of the clock with a bump', () => {
-    expect(raiseOf(leasedStore(ahead), target, { bumpRevision: 5 })?.revisionMin).toBe(ahead + 5)
+  test('accepts a backup that is ahead of the clock with a bump, and warns', () => {
+    const options = { bumpRevision: 5, warn: vi.fn() }
+    expect(raiseOf(leasedStore(ahead), target, options)?.revisionMin).toBe(ahead + 5)
+    expect(options.warn).toHaveBeenCalledOnce()
   })
 })

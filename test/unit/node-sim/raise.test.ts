@@ -14,7 +14,7 @@ import {
   writeNumbersIn,
 } from '../../../src/node-sim/archive/instance.js'
 import { backupOf, restoreAtNextStart } from '../../../src/node-sim/backups.js'
-import type { Cluster } from '../../../src/node-sim/cluster.js'
+import { type Cluster, DATA_DIR } from '../../../src/node-sim/cluster.js'
 import type { Member } from '../../../src/node-sim/member.js'
 import { SimProcess } from '../../../src/node-sim/runtime.js'
 import { simulated } from './simulated.js'
@@ -103,6 +103,7 @@ describe.for(['restored', 'forced'] as const)('a %s member', (how) => {
       restoreAtNextStart(member, backup)
       await start(cluster)
       const old = await put(cluster, member, 'kept')
+      await cluster.sleep(300)
       const rewind = await RECOVERIES[how](member)
       member.kill('process')
       rewind()
@@ -111,6 +112,8 @@ describe.for(['restored', 'forced'] as const)('a %s member', (how) => {
       member.start(new SimProcess(cluster.runtime, offsetMs))
       await cluster.until('it exits', () => member.process === null)
       expect(member.error).toMatchObject({ exitCode: 1, message: expect.stringContaining(text) })
+      if (how === 'forced')
+        expect(member.disk.readNow(`${DATA_DIR}/node.json`)).not.toContain('newCluster')
 
       await start(cluster)
       expect(revisionOf(member)).toBeGreaterThan(old)
@@ -131,15 +134,35 @@ describe.for(['restored', 'forced'] as const)('a %s member', (how) => {
       await start(cluster)
       const rewind = await RECOVERIES[how](member)
       for (const _ of upTo(2)) {
-        const { fencingTerm } = member.node!.replica
+        const { fencingTerm } = member.node!.requests.raise
         member.kill('process')
         rewind()
         await cluster.sleep(300)
         await start(cluster)
-        expect(member.node!.replica.fencingTerm).toBeGreaterThan(fencingTerm + 1_000)
+        expect(member.node!.requests.raise.fencingTerm).toBeGreaterThan(fencingTerm + 1_000)
       }
     }))
 })
+
+it('a restored member reports no lower term while it replays its log', () =>
+  simulated(ALONE, async (cluster) => {
+    const member = cluster.members[0]!
+    await start(cluster)
+    const rewind = await RECOVERIES.restored(member)
+    member.kill('process')
+    rewind()
+    const terms: number[] = []
+    for (const _ of upTo(2)) {
+      member.start()
+      for (const _ of upTo(1_000)) {
+        terms.push(member.node?.requests.raise.fencingTerm ?? 0)
+        await cluster.sleep(1)
+      }
+      member.kill('process')
+    }
+    const known = terms.filter((term) => term > 0)
+    expect([known[0]! > 2 ** 50, known]).toEqual([true, known.toSorted((a, b) => a - b)])
+  }))
 
 describe('the archive', () => {
   function application(cluster: Cluster) {
@@ -206,6 +229,23 @@ describe('the archive', () => {
       const writesAt = async (wanted: object) =>
         writeNumbersIn((await restoreIn(bucketSnapshot(bucket.objects), { wanted }))!.state)
       expect([await writesAt({ at: before }), await writesAt({})]).toEqual([[1], [1, 2]])
+    }))
+
+  it('gets the changes of a restored store at shutdown, although its backup is slow', () =>
+    simulated(ALONE, async (cluster) => {
+      const { bucket, deploy } = application(cluster)
+      const first = await deploy()
+      await first.write(1)
+      await first.stop()
+      const second = await deploy()
+      await cluster.sleep(1_000)
+      bucket.latencyMs = 4_000
+      await second.write(2)
+      const { member } = second
+      member.process!.after(0, () => void member.node!.close())
+      await cluster.until('it stops', () => !second.isUp)
+      bucket.latencyMs = 0
+      expect((await deploy()).writes).toEqual([1, 2])
     }))
 
   it.for([
