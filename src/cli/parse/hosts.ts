@@ -1,6 +1,8 @@
 /** Parses names with their hosts: `n1`, `n1=10.0.0.1`, or the format of `--initial-cluster`. */
+
 import { isIP } from 'node:net'
 import { domainToASCII } from 'node:url'
+import { isWildcard } from '../../node/host/addresses.js'
 import type { Parsed } from './urls.js'
 
 export interface NamedHosts {
@@ -34,7 +36,7 @@ export function parseHost(text: string): Parsed<string> {
   // Strip the port, and an IPv6 zone, which is meaningful only on its own machine.
   const [, bracketed] = /^\[([^\]%]+)(?:%[^\]]*)?\](?::\d+)?$/.exec(bare) ?? []
   const host = bracketed ?? (isIP(bare) > 0 ? bare.replace(/%.*$/, '') : bare.replace(/:\d+$/, ''))
-  if (host === '0.0.0.0' || host === '::')
+  if (isWildcard(host))
     return {
       problem: `${host} is a wildcard address: specify the address that other machines connect to`,
     }

@@ -18,8 +18,8 @@ export async function bind(
     try {
       if ('path' in address)
         await server.listenSocket(address.path, address.secure === true ? 'tls' : 'plaintext')
-      else if (address.port === 0 || !opened.has(hostPort(address))) {
-        opened.add(hostPort(address))
+      else if (address.port === 0 || !opened.has(canonical(hostPort(address)))) {
+        opened.add(canonical(hostPort(address)))
         const listen = (host: string) =>
           server.listen(host, address.port, securityOf(address, addresses))
         if (address.dualStack === true) await listen('::').catch(() => listen('0.0.0.0'))
@@ -39,16 +39,14 @@ export async function bind(
 
 /** Falls back from `::` to `0.0.0.0` if the kernel has no IPv6. */
 function orIPv4<T>(error: unknown, host: string, listen: (host: string) => Promise<T>): Promise<T> {
-  if (host !== '::' || !messageOf(error).includes('EAFNOSUPPORT')) throw error
+  if (canonical(host) !== '::' || !messageOf(error).includes('EAFNOSUPPORT')) throw error
   return listen('0.0.0.0')
 }
 
 /** Returns whether a port speaks plaintext or TLS. A port listed with both schemes accepts both. */
 function securityOf(address: Address, all: readonly ListenAddress[]): Security {
   const spoken = new Set(
-    all.flatMap((one) =>
-      'host' in one && hostPort(one) === hostPort(address) ? [one.secure === true] : [],
-    ),
+    all.flatMap((one) => (isSameAddress(one, address) ? [one.secure === true] : [])),
   )
   if (address.port === 0 || spoken.size === 1) return address.secure === true ? 'tls' : 'plaintext'
   return 'either'
@@ -71,17 +69,34 @@ export function addressesOf({ address, others = [] }: InitialMember): readonly L
   return [address, ...others]
 }
 
+/**
+ * Returns a host, `host:port` or URL with its IPv6 address in the shortest form (RFC 5952). Use it
+ * only to compare: ids are derived from addresses as they were written.
+ */
+export function canonical(text: string): string {
+  const shortest = (host: string): string =>
+    URL.canParse(`x://[${host}]`) ? new URL(`x://[${host}]`).hostname.slice(1, -1) : host
+  return /^[0-9a-f:.]+$/i.test(text)
+    ? shortest(text)
+    : text.replace(/(?<=^\[|^https?:\/\/\[)[0-9a-f:.]+(?=\])/i, shortest)
+}
+
 export function isSameAddress(a: ListenAddress, b: ListenAddress): boolean {
-  return 'path' in a === 'path' in b && hostPort(a) === hostPort(b)
+  if ('path' in a || 'path' in b) return 'path' in a && 'path' in b && a.path === b.path
+  return a.port === b.port && canonical(a.host) === canonical(b.host)
+}
+
+export function hasUrl(urls: readonly string[], url: string): boolean {
+  return urls.some((one) => canonical(one) === canonical(url))
 }
 
 export function isLoopback(host: string): boolean {
-  return host === 'localhost' || host === '::1' || /^127(\.[0-9]{1,3}){3}$/.test(host)
+  return host === 'localhost' || canonical(host) === '::1' || /^127(\.[0-9]{1,3}){3}$/.test(host)
 }
 
 /** Whether the host stands for all interfaces, so that it cannot be used to reach this node. */
 export function isWildcard(host: string): boolean {
-  return host === '0.0.0.0' || host === '::'
+  return host === '0.0.0.0' || canonical(host) === '::'
 }
 
 export function listenError(what: string, where: string, why: string): NodeError {

@@ -8,6 +8,7 @@ import type { ScaleRequest } from '../../gen/quorate/v1/quorate.js'
 import { Code, RpcError } from '../../rpc/status.js'
 import { changeError, type LeaderCall, type MemberCalls } from '../../server/etcd/member-changes.js'
 import type { KnownMember } from '../directory/known.js'
+import { hasUrl } from '../host/addresses.js'
 import type { Node } from '../node.js'
 import { untilCurrent } from '../requests/health.js'
 import { etcdMembers } from './etcd-ids.js'
@@ -36,7 +37,7 @@ export class LocalMemberChange {
     if (list.some((one) => one.name === name && !isInvited(configuration, one.id)))
       throw new RpcError(Code.ALREADY_EXISTS, `${name} is already a member`)
     const isAdded = list.some(
-      (one) => !one.hasJoined && one.peerUrls.includes(url) && one.isLearner === isLearner,
+      (one) => !one.hasJoined && hasUrl(one.peerUrls, url) && one.isLearner === isLearner,
     )
     if (!isAdded) await this.#ask(this.#calls.add, { peerURLs: [url], isLearner })
     return await this.#newToken(url, name)
