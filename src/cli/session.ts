@@ -36,6 +36,7 @@ export interface ClientFlags extends UserFlags {
   readonly key?: string
   readonly cert?: string
   readonly cacert?: string
+  readonly crlFile?: string
   readonly insecureSkipTlsVerify?: boolean
   readonly insecureTransport?: boolean | string
   readonly dataDir?: string
@@ -54,18 +55,19 @@ export interface ClientFlags extends UserFlags {
  * Throws CliError.
  */
 export function tlsOf(flags: ClientFlags): { readonly tls?: TlsOptions } {
-  const { cacert, cert, key, insecureSkipTlsVerify, insecureTransport = true } = flags
+  const { cacert, crlFile, cert, key, insecureSkipTlsVerify, insecureTransport = true } = flags
   const isPlain = readSwitch(insecureTransport)
   if (isPlain === null) throw usageError('--insecure-transport: expected true or false')
   if (cert !== undefined && key === undefined)
     throw usageError(`--key is missing: the private key of the certificate in ${cert}`)
   if (cert === undefined && key !== undefined)
     throw usageError("--key: it needs --cert; for PBFT's signing key, use --signing-key")
-  const isWanted = cacert !== undefined || cert !== undefined || insecureSkipTlsVerify === true
+  const isWanted = (cacert ?? crlFile ?? cert) !== undefined || insecureSkipTlsVerify === true
   if (!isWanted && isPlain) return {}
   return {
     tls: {
       ...(cacert === undefined ? {} : { caFile: cacert }),
+      ...(crlFile === undefined ? {} : { crlFile }),
       ...(cert === undefined || key === undefined ? {} : { certFile: cert, keyFile: key }),
       insecureSkipVerify: insecureSkipTlsVerify === true,
     },

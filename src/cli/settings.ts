@@ -236,6 +236,11 @@ export const SETTINGS = {
     argument: 'file',
     help: 'certificate authorities to trust for the discovery service',
   },
+  'discovery-crl-file': {
+    read: file,
+    argument: 'file',
+    help: 'list of revoked certificates (CRL) for the discovery service',
+  },
   'discovery-cert': {
     read: file,
     argument: 'file',
@@ -295,6 +300,7 @@ export const SETTINGS = {
   'client-crl-file': {
     read: file,
     argument: 'file',
+    option: 'tls.crlFile',
     help: 'list of revoked client certificates (CRL)',
   },
   'client-cert-file': {
@@ -354,6 +360,7 @@ export const SETTINGS = {
   'peer-crl-file': {
     read: file,
     argument: 'file',
+    option: 'tls.crlFile',
     help: 'list of revoked peer certificates (CRL)',
   },
   'peer-skip-client-san-verification': {

@@ -1,5 +1,5 @@
 /** Reads the certificates and keys that an application passes to its client. */
-import { Credentials } from '../rpc/tls/credentials.js'
+import { AS_WARNINGS, Credentials } from '../rpc/tls/credentials.js'
 import type { ClientTls } from '../rpc/tls/dial.js'
 import { type Pem, TlsError } from '../rpc/tls/pem.js'
 import { ClientError } from './errors.js'
@@ -24,6 +24,13 @@ export interface TlsOptions {
   readonly key?: string | Uint8Array
   /** The file with the private key, if `key` is not given. */
   readonly keyFile?: string
+  /** Revocation lists in PEM or DER. The client rejects the servers that they revoke. */
+  readonly crl?: string | Uint8Array
+  /**
+   * The file with the revocation lists, if `crl` is not given. If `caFile` has a CA of
+   * `quorate pki`, the client also reads the `ca.crl` beside it.
+   */
+  readonly crlFile?: string
   /** The name expected in the server's certificate. Default: the endpoint's host. */
   readonly serverName?: string
   /** Accepts any certificate. For tests only: an impostor could read all traffic. */
@@ -36,14 +43,19 @@ export function clientTls(options: TlsOptions): ClientTls {
   const ca = pemOf(options.ca, options.caFile)
   const cert = pemOf(options.cert, options.certFile)
   const key = pemOf(options.key, options.keyFile)
+  const crl = pemOf(options.crl, options.crlFile)
   if ((cert === null) !== (key === null))
     throw new ClientError('InvalidRequest', 'tls: a certificate and its key must be given together')
   try {
-    const credentials = new Credentials({
-      ...(ca === null ? {} : { ca }),
-      ...(cert === null ? {} : { cert }),
-      ...(key === null ? {} : { key }),
-    })
+    const credentials = new Credentials(
+      {
+        ...(ca === null ? {} : { ca }),
+        ...(cert === null ? {} : { cert }),
+        ...(key === null ? {} : { key }),
+        ...(crl === null ? {} : { crl }),
+      },
+      AS_WARNINGS,
+    )
     return { credentials, skipVerify, ...(serverName === undefined ? {} : { serverName }) }
   } catch (error) {
     if (error instanceof TlsError) throw new ClientError('InvalidRequest', error.message)

@@ -14,6 +14,9 @@ export interface Holder {
   readonly name: string
 }
 
+/** The file of a CA's revocation list, in the directory of its certificate. */
+export const REVOCATION_LIST = 'ca.crl'
+
 const SCHEME = 'quorate:'
 
 export function uriOf({ role, cluster, name }: Holder): string {

@@ -38,6 +38,7 @@ export const PROBLEM_KINDS = {
   'archive-forked': { severity: 'warning', title: 'Archive forked' },
   'archive-gap': { severity: 'warning', title: 'Archive gap' },
   'certificate-ends': { severity: 'warning', title: 'Certificate expires' },
+  'foreign-crl': { severity: 'warning', title: 'Foreign revocation list' },
   'other-cluster': { severity: 'warning', title: 'Other cluster' },
   'other-machine': { severity: 'warning', title: 'Other state machine' },
   'upgrade-unfinished': { severity: 'warning', title: 'Upgrade unfinished' },
@@ -76,7 +77,7 @@ export const LARGE_STATE = 'the state machine takes over a third of the heap'
  */
 export function isAdvisory({ kind, what }: Problem): boolean {
   if (kind === 'store-almost-full') return what.startsWith(LARGE_STATE)
-  return kind === 'upgrade-unfinished' || kind === 'open-to-reads'
+  return kind === 'upgrade-unfinished' || kind === 'open-to-reads' || kind === 'foreign-crl'
 }
 
 /** Formats a problem as one line, for `warnings` and the log. */

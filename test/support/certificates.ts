@@ -20,6 +20,14 @@ export interface Wanted {
   readonly cn?: string
   /** Validity from now on. Negative: the certificate has expired. */
   readonly days?: number
+  /** If set, the key usage allows only encipherment, not signatures. */
+  readonly onlyEnciphers?: boolean
+}
+
+/** Restrictions of an intermediate authority. */
+interface Limits {
+  readonly hasExpired?: boolean
+  readonly onlyServers?: boolean
 }
 
 /** A certificate authority and the certificates that it signs, in PEM. */
@@ -43,11 +51,15 @@ export class Authority {
   }
 
   /** An intermediate authority. */
-  async authorize(cn: string, serialNumber: string): Promise<Authority> {
+  async authorize(cn: string, serialNumber: string, limits: Limits = {}): Promise<Authority> {
     const keys = await webcrypto.subtle.generateKey(EC, true, ['sign', 'verify'])
+    const usual = ofAuthority()
+    const usage = new x509.ExtendedKeyUsageExtension([x509.ExtendedKeyUsage.serverAuth])
     const cert = await x509.X509CertificateGenerator.create(
       {
-        ...ofAuthority(),
+        ...usual,
+        ...(limits.hasExpired === true && { notAfter: new Date(Date.now() - DAY_MS) }),
+        extensions: [...usual.extensions, ...(limits.onlyServers === true ? [usage] : [])],
         ...{ serialNumber, subject: `CN=${cn}`, publicKey: keys.publicKey },
         issuer: new x509.X509Certificate(this.cert).subject,
         signingKey: this.#keys.privateKey,
@@ -57,7 +69,12 @@ export class Authority {
     return new Authority(cert.toString('pem'), keys)
   }
 
-  async issue({ names = ['localhost', '127.0.0.1'], cn = 'test', days = 100 }: Wanted = {}) {
+  async issue({
+    names = ['localhost', '127.0.0.1'],
+    cn = 'test',
+    days = 100,
+    onlyEnciphers = false,
+  }: Wanted = {}) {
     const keys = await webcrypto.subtle.generateKey(EC, true, ['sign', 'verify'])
     const serialNumber = (++this.#last).toString(16).padStart(2, '0')
     const cert = await x509.X509CertificateGenerator.create(
@@ -71,6 +88,9 @@ export class Authority {
         publicKey: keys.publicKey,
         signingKey: this.#keys.privateKey,
         extensions: [
+          ...(onlyEnciphers
+            ? [new x509.KeyUsagesExtension(x509.KeyUsageFlags.keyEncipherment)]
+            : []),
           new x509.ExtendedKeyUsageExtension([
             x509.ExtendedKeyUsage.serverAuth,
             x509.ExtendedKeyUsage.clientAuth,
@@ -100,6 +120,11 @@ export class Authority {
     )
     return new Uint8Array(list.rawData)
   }
+}
+
+/** Returns a revocation list in PEM. */
+export function listInPem(der: Uint8Array): string {
+  return `-----BEGIN X509 CRL-----\n${Buffer.from(der).toString('base64')}\n-----END X509 CRL-----\n`
 }
 
 function ofAuthority() {

@@ -219,6 +219,14 @@ groups:
           summary: 'A certificate of {{ $labels.instance }} expires soon, or has expired'
           description: >-
             `quorate status` names the file. Renew it. See docs/something-is-wrong.md#certificate-ends
+      - alert: QuorateForeignCrl
+        expr: quorate_problem{kind="foreign-crl"} == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: 'A revocation list of {{ $labels.instance }} is from an unknown CA, and revokes nothing'
+          description: >-
+            `quorate status` names the file. See docs/something-is-wrong.md#foreign-crl
       - alert: QuorateOtherCluster
         expr: quorate_problem{kind="other-cluster"} == 1
         for: 5m

@@ -25,9 +25,11 @@ export interface GatewayFlags {
   readonly clientKeyFile?: string
   readonly clientCertFile?: string
   readonly cacert?: string
+  readonly crlFile?: string
   readonly certFile?: string
   readonly keyFile?: string
   readonly trustedCaFile?: string
+  readonly clientCrlFile?: string
   readonly listen: string
   readonly endpoints?: string
   /** The timeout of each request (ms). */
@@ -93,11 +95,12 @@ export function toGatewayConfig(flags: GatewayFlags): GatewayConfig {
 
 /** Returns the TLS configuration of the gateway's own port, if any. Throws CliError. */
 function portTlsOf(flags: GatewayFlags, listen: Address): { readonly tls?: TlsConfig } {
-  const { certFile, keyFile, trustedCaFile, insecure = false } = flags
+  const { certFile, keyFile, trustedCaFile, clientCrlFile, insecure = false } = flags
   const values = {
     ...(certFile === undefined ? {} : { 'cert-file': certFile }),
     ...(keyFile === undefined ? {} : { 'key-file': keyFile }),
     ...(trustedCaFile === undefined ? {} : { 'trusted-ca-file': trustedCaFile }),
+    ...(clientCrlFile === undefined ? {} : { 'client-crl-file': clientCrlFile }),
   }
   const urls = '--listen'
   const risk = "gets the permissions of this gateway's key"
@@ -109,16 +112,18 @@ function portTlsOf(flags: GatewayFlags, listen: Address): { readonly tls?: TlsCo
 }
 
 /** Returns the TLS options for connecting to the replicas, or null if none. Throws CliError. */
-function replicaTlsOf({ cacert, clientCertFile, clientKeyFile }: GatewayFlags): TlsOptions | null {
+function replicaTlsOf(flags: GatewayFlags): TlsOptions | null {
+  const { cacert, crlFile, clientCertFile, clientKeyFile } = flags
   if (clientCertFile !== undefined && clientKeyFile === undefined)
     throw usageError(`--client-key-file is missing: the private key of ${clientCertFile}`)
   if (clientCertFile === undefined && clientKeyFile !== undefined)
     throw usageError(
       '--client-key-file: it needs --client-cert-file; for the signing key, use --signing-key-file',
     )
-  if (cacert === undefined && clientCertFile === undefined) return null
+  if ((cacert ?? crlFile ?? clientCertFile) === undefined) return null
   return {
     ...(cacert === undefined ? {} : { caFile: cacert }),
+    ...(crlFile === undefined ? {} : { crlFile }),
     ...(clientCertFile === undefined || clientKeyFile === undefined
       ? {}
       : { certFile: clientCertFile, keyFile: clientKeyFile }),

@@ -1,6 +1,7 @@
 /** `quorate pki revoke`: adds all certificates of members or clients to the CA's revocation list. */
 import { closeSync, openSync } from 'node:fs'
 import { join } from 'node:path'
+import { REVOCATION_LIST } from '../../crypto/certificate-names.js'
 import { makeRevocationList } from '../../crypto/certificates.js'
 import { tryLock } from '../../node/host/file-lock.js'
 import { pathExists, replaceFileSync } from '../../node/host/small-file.js'
@@ -10,7 +11,7 @@ import { print, printJson } from '../output.js'
 import { parseNamedHosts } from '../parse/hosts.js'
 import { CLUSTER_FILE } from './pki.js'
 import { authorityIn, certificateIn, rejectAuthority } from './pki-renew.js'
-import { REVOCATION_LIST, replacedSerials, revokedSerials } from './pki-serials.js'
+import { replacedSerials, revokedSerials } from './pki-serials.js'
 
 const MODE = 0o644
 
@@ -46,7 +47,7 @@ export async function revokeInPki(names: readonly string[], flags: RevokeFlags):
     const earlier = serials.length > 1 ? ` and ${serials.length - 1} that it replaced` : ''
     print(`${name}: revoked the current certificate${earlier}`)
   }
-  print(`Copy ${file} to every node, as its --client-crl-file and --peer-crl-file.`)
+  print(`Copy ${file} to every node, gateway and client, into the directory of its CA file.`)
   print('Then restart the nodes one at a time, because open connections are not checked again.')
   print('To keep using a name, run `quorate pki renew NAME --new-key`.')
   print('Certificates that Quorate 0.8.0 or earlier replaced are unknown. They need a new CA.')

@@ -3,11 +3,11 @@
  * `renew` has replaced, and in the revocation list those that are revoked.
  */
 import { join } from 'node:path'
+import { REVOCATION_LIST } from '../../crypto/certificate-names.js'
 import { pathExists, readIfExists, replaceFileSync } from '../../node/host/small-file.js'
 import { plainSerial, readRevoked, TlsError } from '../../rpc/tls/pem.js'
 import { usageError } from '../errors.js'
 
-export const REVOCATION_LIST = 'ca.crl'
 const MODE = 0o644
 
 const serialsFileOf = (dir: string, name: string): string => join(dir, `${name}.serials`)

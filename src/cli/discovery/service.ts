@@ -86,11 +86,13 @@ function clientOf(values: Values, endpoints: readonly string[]): EtcdClient {
   const { 'discovery-user': name, 'discovery-password': password = '' } = values
   const {
     'discovery-cacert': caFile,
+    'discovery-crl-file': crlFile,
     'discovery-cert': certFile,
     'discovery-key': keyFile,
   } = values
   const tls = {
     ...(caFile === undefined ? {} : { caFile }),
+    ...(crlFile === undefined ? {} : { crlFile }),
     ...(certFile === undefined ? {} : { certFile }),
     ...(keyFile === undefined ? {} : { keyFile }),
     ...(values['discovery-insecure-skip-tls-verify'] === true ? { insecureSkipVerify: true } : {}),

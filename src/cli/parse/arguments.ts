@@ -20,6 +20,7 @@ const GLOBAL: ReadonlyMap<string, boolean> = new Map([
   ['--key', true],
   ['--signing-key', true],
   ['--cacert', true],
+  ['--crl-file', true],
   ['--cert', true],
   ['--insecure-skip-tls-verify', false],
   ['--insecure-transport', false],

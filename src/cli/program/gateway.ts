@@ -46,7 +46,11 @@ export function addGateway(program: Command): void {
     .addOption(
       option('--trusted-ca-file <file>', 'require client certificates signed by these authorities'),
     )
+    .addOption(option('--client-crl-file <file>', 'list of revoked client certificates (CRL)'))
     .addOption(option('--cacert <file>', 'TLS to the replicas: certificate authorities to trust'))
+    .addOption(
+      option('--crl-file <file>', 'TLS to the replicas: list of revoked certificates (CRL)'),
+    )
     .addOption(option('--client-cert-file <file>', 'TLS to the replicas: client certificate'))
     .addOption(
       option('--client-key-file <file>', 'TLS to the replicas: private key for --client-cert-file'),

@@ -17,7 +17,14 @@ const ORDER: readonly string[] = Object.values(TASKS).flat()
 /** The flags with which a client command reaches its cluster. */
 const CONNECTION_FLAGS: ReadonlySet<unknown> = new Set([
   ...['--endpoints', '--data-dir', '--archive', '--command-timeout', '--dial-timeout'],
-  ...['--cacert', '--cert', '--key', '--insecure-skip-tls-verify', '--insecure-transport'],
+  ...[
+    '--cacert',
+    '--crl-file',
+    '--cert',
+    '--key',
+    '--insecure-skip-tls-verify',
+    '--insecure-transport',
+  ],
   ...['--user', '--password', '--cluster-file', '--signing-key'],
 ])
 

@@ -36,6 +36,9 @@ export function clientOptions(command: Command): Command {
       ),
     )
     .addOption(env(new Option('--cacert <file>', 'TLS: certificate authorities to trust')))
+    .addOption(
+      env(new Option('--crl-file <file>', 'TLS: list of revoked server certificates (CRL)')),
+    )
     .addOption(env(new Option('--cert <file>', 'TLS: client certificate')))
     .addOption(env(new Option('--key <file>', 'TLS: private key for --cert')))
     .addOption(
@@ -151,6 +154,7 @@ export function peerOptions(command: Command): Command {
       '--peer-trusted-ca-file <file>',
       "TLS: certificate authority that signed the members' certificates",
     )
+    .option('--peer-crl-file <file>', 'TLS: list of revoked peer certificates (CRL)')
     .option('--config-file <file>', "read these settings from a node's YAML file")
 }
 

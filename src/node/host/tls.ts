@@ -4,10 +4,14 @@ import { type Log, SILENT } from '../../base/log.js'
 import { holdersIn } from '../../crypto/certificate-names.js'
 import { NodeError } from '../../replica/errors.js'
 import type { ServerTls } from '../../rpc/tls/acceptor.js'
+import { SERVER_AUTH } from '../../rpc/tls/chain.js'
 import {
   type CertificateValidity,
   Credentials,
+  type CredentialsEvents,
   type CredentialsOptions,
+  foreignListsOf,
+  foreignListText,
 } from '../../rpc/tls/credentials.js'
 import type { ClientTls } from '../../rpc/tls/dial.js'
 import { addressProblem, commonNameOf, isValidForHost } from '../../rpc/tls/names.js'
@@ -15,8 +19,6 @@ import { TlsError } from '../../rpc/tls/pem.js'
 import type { PeerTlsConfig, TlsConfig } from '../config.js'
 
 const USAGE = 2
-/** The extended key usage of a server (RFC 5280, section 4.2.1.12). */
-const SERVER_AUTH = '1.3.6.1.5.5.7.3.1'
 const DAY_MS = 86_400_000
 /** A node warns this many days before a certificate expires. */
 const WARN_DAYS = 30
@@ -38,6 +40,8 @@ export interface NodeTls {
   readonly toClientPorts: ClientTls | null
   /** Returns the certificate that expires first in each file. */
   expiries(): readonly CertificateValidity[]
+  /** Returns the files with a revocation list whose issuer is unknown. */
+  foreignLists(): readonly string[]
 }
 
 /**
@@ -50,8 +54,12 @@ export function openTls(
   closed?: Promise<void>,
 ): NodeTls {
   const opened: Credentials[] = []
+  const foreignLists = () => foreignListsOf(opened)
+  const foreignList = (list: string): void => {
+    if (foreignLists().includes(list)) log.warn({ list }, foreignListText(list))
+  }
   const open = (options: CredentialsOptions): Credentials => {
-    const credentials = openCredentials(options, log)
+    const credentials = openCredentials(options, log, { foreignList })
     opened.push(credentials)
     return credentials
   }
@@ -65,19 +73,25 @@ export function openTls(
     ...peers,
     toClientPorts: tls === undefined ? peers.toPeers : toClientPorts(tls, peerTls),
     expiries,
+    foreignLists,
   }
 }
 
 type Open = (options: CredentialsOptions) => Credentials
 
 /** Loads certificate files, and logs when they are reloaded. Throws NodeError. */
-function openCredentials(options: CredentialsOptions, log: Log): Credentials {
+function openCredentials(
+  options: CredentialsOptions,
+  log: Log,
+  events: CredentialsEvents = {},
+): Credentials {
   const file = options.cert !== undefined && 'file' in options.cert ? options.cert.file : ''
   try {
     return new Credentials(options, {
       damaged: (reason) =>
         log.error({ reason }, 'the new certificates cannot be used; the old ones stay in use'),
       renewed: () => log.info({ file }, 'reloaded the certificates'),
+      ...events,
     })
   } catch (error) {
     if (error instanceof TlsError) throw new NodeError(USAGE, error.message)
@@ -136,8 +150,12 @@ function peersOf(tls: PeerTlsConfig, open: Open, log: Log) {
 function toClientPorts(tls: TlsConfig, peerTls: PeerTlsConfig | undefined): ClientTls {
   const trustedCaFile = tls.trustedCaFile ?? peerTls?.trustedCaFile
   const files = filesOf({ ...shownFiles(tls), trustedCaFile })
+  // A member's certificate may be in the list of either port.
+  const crl = [...new Set([tls.crlFile, peerTls?.crlFile])].flatMap((file) =>
+    file === undefined ? [] : [{ file }],
+  )
   return {
-    credentials: openCredentials({ ...files, ...tls.rules }, SILENT),
+    credentials: openCredentials({ ...files, crl, ...tls.rules }, SILENT),
     skipVerify: tls.selfSigned !== undefined,
   }
 }

@@ -7,6 +7,7 @@ import { Socket } from 'node:net'
 import { createServer, type SecureContextOptions, type Server, TLSSocket } from 'node:tls'
 import { FairScheduler } from '../fair-scheduler.js'
 import { alertOf } from './alerts.js'
+import { presentedBy } from './chain.js'
 import type { Credentials } from './credentials.js'
 import { CLOSED_AT_ONCE } from './dial.js'
 
@@ -111,8 +112,8 @@ export class TlsAcceptor {
     const certificate = certificateOf(socket)
     if (certificate === null) return this.#settle(null, socket)
     const { credentials, objection } = this.#tls
-    if (credentials.isRevoked(certificate))
-      return this.#reject('it or its issuer is revoked', socket)
+    const problem = credentials.problemOf(socket)
+    if (problem !== null) return this.#reject(`it ${problem}`, socket)
     const found = objection?.(certificate, socket.remoteAddress ?? '') ?? null
     if (!(found instanceof Promise)) return this.#settle(found, socket)
     found.then(
@@ -142,7 +143,7 @@ export class TlsAcceptor {
 /** Returns the other side's verified certificate, or null if it has none or none was requested. */
 export function certificateOf(socket: Socket): X509Certificate | null {
   if (!(socket instanceof TLSSocket) || !socket.authorized) return null
-  return socket.getPeerX509Certificate() ?? null
+  return presentedBy(socket)
 }
 
 /** Returns a key for a connection: its remote address, or for a Unix socket the socket itself. */

@@ -1,18 +1,23 @@
 /**
- * The certificate, key and trusted authorities of one side of TLS. Changed files are read again for
- * the next connection. If they are invalid, the previous content stays in use.
+ * The certificate, key, trusted authorities and revocation lists of one side of TLS. Changed files
+ * are read again for the next connection. If they are invalid, the previous content stays in use.
  */
 import { constants, createHash, createPrivateKey, type X509Certificate } from 'node:crypto'
 import { statSync } from 'node:fs'
-import { createSecureContext, type SecureContextOptions, type SecureVersion } from 'node:tls'
-import { equalBytes } from '../../base/bytes.js'
-import { messageOf } from '../../base/error-code.js'
+import { dirname, join, resolve } from 'node:path'
 import {
-  issuerOf,
+  createSecureContext,
+  type SecureContextOptions,
+  type SecureVersion,
+  type TLSSocket,
+} from 'node:tls'
+import { equalBytes } from '../../base/bytes.js'
+import { messageOf, systemCode } from '../../base/error-code.js'
+import { clusterOfAuthority, REVOCATION_LIST } from '../../crypto/certificate-names.js'
+import { ChainChecker, isSignedBy, type ListUse, presentedBy } from './chain.js'
+import {
   nameOf,
   type Pem,
-  plainSerial,
-  type RevocationList,
   readCertificates,
   readPrivateKey,
   readRevocationLists,
@@ -25,7 +30,8 @@ export interface CredentialsOptions {
   readonly key?: Pem
   /** Trusted authorities. Default: Node's. */
   readonly ca?: Pem
-  readonly crl?: Pem
+  /** Revocation lists, in addition to the one beside a `ca` file of `quorate pki`. */
+  readonly crl?: Pem | readonly Pem[]
   readonly minVersion?: SecureVersion
   readonly maxVersion?: SecureVersion
   /** The permitted cipher suites, in OpenSSL's syntax. */
@@ -34,8 +40,10 @@ export interface CredentialsOptions {
 
 export interface CredentialsEvents {
   /** Called once per change if the changed files cannot be used. */
-  readonly damaged: (reason: string) => void
-  readonly renewed: () => void
+  readonly damaged?: (reason: string) => void
+  readonly renewed?: () => void
+  /** Called once per change with each of `foreignListsOf`, after the first chain has been checked. */
+  readonly foreignList?: (name: string) => void
 }
 
 /** The validity period of a certificate. `name` is the certificate's file. */
@@ -46,19 +54,13 @@ export interface CertificateValidity {
   readonly endsAt: Date
 }
 
-/** A certificate as Node passes it to `checkServerIdentity`. A root is its own issuer. */
-interface ChainedCertificate {
-  readonly raw: Buffer
-  readonly serialNumber: string
-  readonly issuerCertificate?: ChainedCertificate
-}
-
 interface Material {
   /** Our certificate, followed by its intermediate certificates. */
   readonly own: readonly X509Certificate[]
   readonly authorities: readonly X509Certificate[]
   readonly context: SecureContextOptions
-  readonly lists: readonly RevocationList[]
+  readonly lists: readonly Pem[]
+  readonly checker: ChainChecker
   readonly expiries: readonly CertificateValidity[]
 }
 
@@ -69,15 +71,17 @@ export class Credentials {
   #material: Material
   /** The files' inodes, sizes and times when they were last read. */
   #seen: string
+  /** The checker whose foreign lists have been reported. */
+  #reported: ChainChecker | null = null
 
   /** Reads the certificates and keys. Throws TlsError if they are invalid. */
   constructor(options: CredentialsOptions, events: CredentialsEvents | null = null) {
     this.#options = options
     this.#events = events
     const { cert, key, ca, crl } = options
-    const files = [cert, key, ca, crl].flatMap((pem) =>
-      pem !== undefined && 'file' in pem ? [pem.file] : [],
-    )
+    const files = [cert, key, ca, crl, listBeside(ca)]
+      .flat()
+      .flatMap((pem) => (pem !== undefined && 'file' in pem ? [pem.file] : []))
     this.#files = [...new Set(files)]
     // Record the files' metadata before reading them, so that a change in between is noticed later.
     this.#seen = fileStampOf(this.#files)
@@ -98,11 +102,11 @@ export class Credentials {
 
   /** Returns a copy that trusts only the authority with this fingerprint, or null if absent. */
   trustingOnly(fingerprint: Uint8Array): Credentials | null {
-    const { authorities } = this.#current()
+    const { authorities, lists } = this.#current()
     const only = authorities.find((one) => equalBytes(fingerprintOf(one), fingerprint))
     return only === undefined
       ? null
-      : new Credentials({ ...this.#options, ca: { text: String(only) } })
+      : new Credentials({ ...this.#options, ca: { text: String(only) }, crl: lists })
   }
 
   get certificate(): X509Certificate | null {
@@ -113,32 +117,24 @@ export class Credentials {
     return this.#current().expiries
   }
 
-  /**
-   * Whether this certificate or one of its presented issuers is revoked. A resumed session presents
-   * no issuers, but that is safe: no TLS session can be resumed after a file has changed.
-   */
-  isRevoked(certificate: X509Certificate): boolean {
-    const { lists } = this.#current()
-    if (lists.length === 0) return false
-    const isListed = (serial: string): boolean => lists.some(({ serials }) => serials.has(serial))
-    let shown: X509Certificate | undefined = certificate
-    while (shown !== undefined && !isListed(plainSerial(shown.serialNumber)))
-      shown = shown.issuerCertificate
-    return shown !== undefined
+  get lists(): readonly ListUse[] {
+    return this.#current().checker.lists
   }
 
   /**
-   * Whether a server's certificate or one of its intermediate authorities is revoked. Unlike etcd's
-   * check of clients, this compares the issuer too: the list may be from a separate CA for client
-   * certificates, which counts through the same serial numbers.
+   * Checks the other side's certificate after OpenSSL has accepted it. Returns null, or why it is
+   * rejected, without a subject: "is revoked".
    */
-  isServerRevoked(certificate: ChainedCertificate): boolean {
-    const { raw, serialNumber, issuerCertificate: next } = certificate
-    const isListed = this.#current().lists.some(
-      ({ issuer, serials }) => serials.has(plainSerial(serialNumber)) && issuer === issuerOf(raw),
-    )
-    if (isListed) return true
-    return next !== undefined && next.issuerCertificate !== next && this.isServerRevoked(next)
+  problemOf(socket: TLSSocket): string | null {
+    const { checker } = this.#current()
+    if (!checker.isNeeded) return null
+    const certificate = presentedBy(socket)
+    const problem = certificate === null ? 'is missing' : checker.problemOf(certificate)
+    if (checker !== this.#reported) {
+      this.#reported = checker
+      for (const name of foreignListsOf([this])) this.#events?.foreignList?.(name)
+    }
+    return problem
   }
 
   #current(): Material {
@@ -147,11 +143,66 @@ export class Credentials {
     this.#seen = look
     try {
       this.#material = materialOf(this.#options)
-      this.#events?.renewed()
+      this.#events?.renewed?.()
     } catch (error) {
-      this.#events?.damaged(messageOf(error))
+      this.#events?.damaged?.(messageOf(error))
     }
     return this.#material
+  }
+}
+
+/**
+ * Returns the files with a revocation list that none of these credentials can use. A node's ports
+ * may have different CAs, and share one file with the lists of both.
+ */
+export function foreignListsOf(all: readonly Credentials[]): string[] {
+  const uses = all.flatMap(({ lists }) => lists)
+  const used = uses.filter(({ isForeign }) => !isForeign).map(({ list }) => list.signature)
+  const foreign = uses.filter(({ list }) => !used.some((one) => one.equals(list.signature)))
+  return [...new Set(foreign.map(({ list }) => list.name))]
+}
+
+export function foreignListText(name: string): string {
+  return `a revocation list in ${name} revokes nothing, because it is from an unknown CA`
+}
+
+function warn(text: string): void {
+  process.emitWarning(`tls: ${text}`, 'QuorateWarning')
+}
+
+/** The events of a client, which has no log. A revocation must not fail silently. */
+export const AS_WARNINGS: CredentialsEvents = {
+  damaged: (reason) => warn(`the changed files cannot be used, so the old ones stay: ${reason}`),
+  foreignList: (name) => warn(foreignListText(name)),
+}
+
+/** Returns where `quorate pki revoke` writes the list of this CA. The file need not exist. */
+function listBeside(ca: Pem | undefined): { readonly file: string } | undefined {
+  return ca !== undefined && 'file' in ca
+    ? { file: join(dirname(ca.file), REVOCATION_LIST) }
+    : undefined
+}
+
+/** Returns the configured lists, and the one beside a CA of `quorate pki`. */
+function listsOf(
+  { ca, crl = [] }: CredentialsOptions,
+  authorities: readonly X509Certificate[],
+): Pem[] {
+  const given = [crl].flat()
+  const beside = listBeside(ca)
+  const isOfPki = authorities.some((one) => clusterOfAuthority(one.subjectAltName) !== null)
+  if (beside === undefined || !isOfPki || isMissing(beside.file)) return given
+  const isGiven = given.some((one) => 'file' in one && resolve(one.file) === resolve(beside.file))
+  return isGiven ? given : [...given, beside]
+}
+
+/** Any other error is reported when the file is read, so that no list is skipped silently. */
+function isMissing(file: string): boolean {
+  try {
+    statSync(file)
+    return false
+  } catch (error) {
+    return systemCode(error) === 'ENOENT'
   }
 }
 
@@ -170,9 +221,9 @@ function fileStampOf(files: readonly string[]): string {
   return look
 }
 
-/** Reads and validates the certificates, key and revocation list. Throws TlsError. */
+/** Reads and validates the certificates, key and revocation lists. Throws TlsError. */
 function materialOf(options: CredentialsOptions): Material {
-  const { cert, key, ca, crl, ...rules } = options
+  const { cert, key, ca, crl: _, ...rules } = options
   const own = cert === undefined ? [] : readCertificates(cert)
   const authorities = ca === undefined ? [] : readCertificates(ca)
   const privateKey = key === undefined ? null : readPrivateKey(key)
@@ -185,13 +236,17 @@ function materialOf(options: CredentialsOptions): Material {
         `${nameOf(key, 'the key')} is not the key of ${nameOf(cert, 'the certificate')}`,
       )
   }
+  const lists = listsOf(options, authorities)
+  const checker = new ChainChecker(authorities, lists.flatMap(readRevocationLists), own)
+  // A resumed session has no intermediate certificates, so its chain could not be checked.
+  const noResumption = checker.isNeeded ? constants.SSL_OP_NO_TICKET : 0
   const context: SecureContextOptions = {
     ...rules,
     // HTTP/2 forbids renegotiation (RFC 9113, 9.2.1), and Go's servers never renegotiate.
-    secureOptions: constants.SSL_OP_NO_RENEGOTIATION,
+    secureOptions: constants.SSL_OP_NO_RENEGOTIATION | noResumption,
     ...(leaf === undefined ? {} : { cert: own.map(String).join('') }),
     ...(privateKey === null ? {} : { key: privateKey }),
-    ...(ca === undefined ? {} : { ca: authorities.map(String) }),
+    ...(ca === undefined ? {} : { ca: checker.trusted }),
   }
   try {
     createSecureContext(context)
@@ -202,17 +257,7 @@ function materialOf(options: CredentialsOptions): Material {
     ...own.map((one) => expiryOf(one, nameOf(cert ?? { text: '' }, 'certificate'))),
     ...authorities.map((one) => expiryOf(one, nameOf(ca ?? { text: '' }, 'authority'))),
   ]
-  return {
-    own,
-    authorities,
-    context,
-    lists: crl === undefined ? [] : readRevocationLists(crl),
-    expiries,
-  }
-}
-
-function isSignedBy(certificate: X509Certificate, authority: X509Certificate): boolean {
-  return certificate.checkIssued(authority) && certificate.verify(authority.publicKey)
+  return { own, authorities, context, lists, checker, expiries }
 }
 
 function fingerprintOf(certificate: X509Certificate): Uint8Array {

@@ -34,7 +34,7 @@ interface Way {
 export function connectTls(host: string, way: Way, tls: ClientTls): TLSSocket {
   const { credentials, skipVerify = false, serverName, objection } = tls
   const name = serverName ?? host
-  const socket = connect({
+  const socket: TLSSocket = connect({
     ...credentials.context,
     host,
     ...way,
@@ -44,7 +44,8 @@ export function connectTls(host: string, way: Way, tls: ClientTls): TLSSocket {
     checkServerIdentity: (_, certificate) => {
       const error = checkServerIdentity(name, certificate)
       if (error !== undefined) return error
-      if (credentials.isServerRevoked(certificate)) return new Error('its certificate is revoked')
+      const problem = credentials.problemOf(socket)
+      if (problem !== null) return new Error(`its certificate ${problem}`)
       const why = objection?.(new X509Certificate(certificate.raw)) ?? null
       return why === null ? undefined : new Error(why)
     },

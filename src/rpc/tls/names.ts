@@ -6,9 +6,8 @@ import { SYSTEM_RESOLVER } from '../resolver.js'
 
 /** Returns the common name, or an empty string. */
 export function commonNameOf(certificate: X509Certificate): string {
-  // The subject has one line per attribute. The last CN counts, as in Go.
-  const lines = (certificate.subject ?? '').split('\n').filter((line) => line.startsWith('CN='))
-  return lines.at(-1)?.slice('CN='.length) ?? ''
+  // The text in `subject` escapes characters such as +. The last CN counts, as in Go.
+  return [certificate.toLegacyObject().subject?.CN ?? ''].flat().at(-1) ?? ''
 }
 
 /** Whether the certificate is valid for this server name or address. Ignores the common name. */

@@ -99,9 +99,16 @@ function derOf(block: string): Buffer {
 }
 
 export interface RevocationList {
+  /** The list's file, for messages. */
+  readonly name: string
   /** The name of the authority, in the format of `issuerOf`. */
   readonly issuer: string
   readonly serials: ReadonlySet<string>
+  /** The bytes that the authority has signed. */
+  readonly signed: Buffer
+  /** The object identifier of the signature's algorithm, in hex. */
+  readonly algorithm: string
+  readonly signature: Buffer
 }
 
 /** Returns the serial numbers in all revocation lists of a PEM or DER file. Throws TlsError. */
@@ -109,20 +116,53 @@ export function readRevoked(pem: Pem): ReadonlySet<string> {
   return new Set(readRevocationLists(pem).flatMap(({ serials }) => [...serials]))
 }
 
-/** Returns the revocation lists of a PEM or DER file. Throws TlsError. */
+/** Returns all revocation lists of a PEM or DER file. Throws TlsError if any is unreadable. */
 export function readRevocationLists(pem: Pem): readonly RevocationList[] {
   const text = read(pem)
   const found = blocks(text, 'X509 CRL')
   const name = nameOf(pem, 'the revocation list')
-  const lists = found.length === 0 ? [Buffer.from(text, 'latin1')] : found.map(derOf)
+  if (found.length > 0 && hasUnreadableList(text))
+    throw new TlsError(
+      `${name}: a revocation list is incomplete or in another format: convert each list with openssl crl, and join the results`,
+    )
   try {
-    return lists.map((der) => ({
-      serials: new Set(serialsIn(der).map(plainSerial)),
-      issuer: issuerOf(der),
-    }))
+    const parts = found.length === 0 ? [Buffer.from(text, 'latin1')] : found.map(derOf)
+    if (parts.some(({ length }) => length === 0)) throw new Error('it is empty')
+    return parts.flatMap(elementsOf).map(({ whole }) => listOf(whole, name))
   } catch (error) {
     throw new TlsError(`${name}: expected a certificate revocation list: ${reasonOf(error)}`)
   }
+}
+
+/** Whether a PEM file has more than whole lists, certificates, keys and comments. */
+function hasUnreadableList(text: string): boolean {
+  const known = blocks(text, '(?:X509 CRL|[A-Z0-9 ]*(?:CERTIFICATE|KEY|PARAMETERS))')
+  const rest = known.reduce((left, block) => left.replace(block, ''), text)
+  // Text in UTF-16 has zero bytes, and a list in DER has the tag of an object identifier.
+  return ['-----BEGIN', '-----END', '\0', '\x06'].some((mark) => rest.includes(mark))
+}
+
+function listOf(der: Buffer, name: string): RevocationList {
+  const serials = new Set(serialsIn(der).map(plainSerial))
+  const [signed, algorithm, signature] = elementsOf(contentOf(elementsOf(der)[0]))
+  const [identifier] = elementsOf(contentOf(algorithm))
+  if (signed === undefined || identifier === undefined || signature === undefined)
+    throw new Error('there is no signature')
+  return {
+    name,
+    issuer: issuerOf(der),
+    serials,
+    signed: signed.whole,
+    algorithm: identifier.content.toString('hex'),
+    // The first byte of a bit string is the number of its unused bits.
+    signature: signature.content.subarray(1),
+  }
+}
+
+/** Returns the serial number of a certificate in DER, in the format of a list's `serials`. */
+export function serialOf(der: Buffer): string {
+  const serial = signedFieldsOf(der).find(({ tag }) => tag === INTEGER)
+  return plainSerial(serial?.content.toString('hex') ?? '')
 }
 
 /** Returns the serial number in upper case without leading zeros. */
@@ -144,6 +184,8 @@ const SEQUENCE = 0x30
 interface Element {
   readonly tag: number
   readonly content: Buffer
+  /** The tag, the length and the content. */
+  readonly whole: Buffer
 }
 
 /**
@@ -205,8 +247,9 @@ function elementsOf(bytes: Buffer): Element[] {
     if (short === 0x80 || more > 4 || start > bytes.length) throw new Error('a length is wrong')
     const length = more === 0 ? short : bytes.readUIntBE(at + 2, more)
     if (start + length > bytes.length) throw new Error('the end is missing')
-    elements.push({ tag, content: bytes.subarray(start, start + length) })
-    at = start + length
+    const end = start + length
+    elements.push({ tag, content: bytes.subarray(start, end), whole: bytes.subarray(at, end) })
+    at = end
   }
   return elements
 }

@@ -1,16 +1,17 @@
-// `node test/suites/tls/run.mjs [raft] [pbft]`: follows docs/tls.md while a client writes, and scrapes the cluster with
-// the example of docs/reference/metrics.md. It runs in a network namespace, where the guide's addresses exist.
+// `node test/suites/tls/run.mjs [raft] [pbft] [chains]`: follows docs/tls.md while a client writes, and scrapes the
+// cluster with the example of docs/reference/metrics.md. Then it runs chains.mjs. It runs in a network namespace, where
+// the guide's addresses exist.
 import assert from 'node:assert/strict'
 import { execFileSync, spawnSync } from 'node:child_process'
-import { cpSync, readFileSync, writeFileSync } from 'node:fs'
+import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { resolve } from 'node:path'
+import { checkChains } from './chains.mjs'
 import { addressOf, commandsOf, eventually, Site, section } from './site.mjs'
 
 const IN_NAMESPACE = '--in-namespace'
 const [PKI] = commandsOf('Certificates')
 const [SERVE, INIT, , PUT] = commandsOf('Nodes and clients')
 const [REVOKE, NEW_KEY] = commandsOf('Revoke a certificate')
-const [LIST_FLAGS] = /--client-crl-file [^`]*/.exec(section('Revoke a certificate'))
 const [RENEW] = /quorate pki renew [^`]*/.exec(section('Renew certificates'))
 const [NEW_PKI, BOTH] = commandsOf('Replace the CA')
 
@@ -62,10 +63,7 @@ async function stolenMemberKey(site) {
 
   for (const line of [REVOKE, NEW_KEY]) await site.run('.', line)
   site.install('n2', 'pki')
-  for (const name of site.members) {
-    site.copy(name, 'pki/ca.crl')
-    site.commands.set(name, `${site.commands.get(name)} ${LIST_FLAGS}`)
-  }
+  for (const name of [...site.members, 'alice']) site.copy(name, 'pki/ca.crl')
   await site.rollingRestart('n2')
   for (const machine of stolen) await expectAccepted(site, machine, 'n2', false)
   await expectAccepted(site, 'n2', 'n2', true)
@@ -73,7 +71,7 @@ async function stolenMemberKey(site) {
 
 async function revoke(site, name) {
   await site.run('.', REVOKE.replace('n2', name))
-  for (const member of site.members) site.copy(member, 'pki/ca.crl')
+  for (const machine of [...site.members, 'alice']) site.copy(machine, 'pki/ca.crl')
 }
 
 async function stolenClientKey(site) {
@@ -87,6 +85,22 @@ async function stolenClientKey(site) {
   await bob.close()
   const { value } = await (await site.clientOf('alice')).get('bob')
   assert.equal(Buffer.from(value).toString(), 'on an open connection')
+}
+
+async function gateway(site) {
+  await site.run('.', 'quorate pki add --clients gw=10.0.0.9 --dir pki')
+  site.install('gw', 'pki')
+  site.copy('gw', 'pki/ca.crt', 'pki/ca.crl', 'pki/cluster.json', 'pki/alice.key')
+  const running = site.start(
+    'gw',
+    `quorate gateway --cluster-file cluster.json --signing-key-file alice.key --endpoints ${site.endpoints} ` +
+      '--listen 10.0.0.9:2379 --cert-file gw.crt --key-file gw.tls.key --trusted-ca-file ca.crt ' +
+      '--cacert ca.crt --client-cert-file gw.crt --client-key-file gw.tls.key',
+  )
+  await running.logs('listening')
+  await site.run('alice', `${PUT} --endpoints 10.0.0.9:2379`.replace('quorate', 'etcdctl'))
+  assert.equal(await site.accepts('bob', 'bob', '10.0.0.9:2379'), false)
+  await running.stop('SIGKILL')
 }
 
 async function autoJoin(site) {
@@ -115,6 +129,8 @@ async function revokedMember(site) {
     assert.match(await site.asAlice('status'), /n4.*\n +cause: .*its certificate is revoked/),
   )
   assert.doesNotMatch(n4.log, /ready to serve/)
+  const ofClient = await site.attempt('alice', `${PUT} --endpoints ${addressOf('n4')}:2379`)
+  assert.match(ofClient.text, /its certificate is revoked/)
   await site.asAlice('member remove n4')
   await n4.stop('SIGKILL')
 }
@@ -188,6 +204,13 @@ async function newAuthority(site) {
   await site.rollingRestart()
   await expectAccepted(site, 'old-ca', 'alice', false)
   await expectAccepted(site, 'n2', 'n2', true)
+
+  // The old list has been in place all along. It is reported, but must not stop a rolling restart.
+  await eventually(async () =>
+    assert.match(await site.asAlice('status --check'), /ca\.crl revokes nothing.*#foreign-crl/s),
+  )
+  for (const name of [...site.members, 'alice']) rmSync(site.path(name, 'ca.crl'), { force: true })
+  await eventually(async () => assert.doesNotMatch(await site.asAlice('status'), /ca\.crl/))
 }
 
 const STEPS = {
@@ -195,6 +218,7 @@ const STEPS = {
   'Prometheus scrapes it': prometheus,
   "a member's stolen key is rejected": stolenMemberKey,
   "a client's stolen key is rejected": stolenClientKey,
+  'a gateway rejects it too': gateway,
   'OpenSSL and etcd accept the list': otherReaders,
   'auto-join rejects a revoked certificate': autoJoin,
   'no member connects to a revoked one': revokedMember,
@@ -206,7 +230,7 @@ async function follow(protocol) {
   const site = new Site(protocol)
   try {
     for (const [title, step] of Object.entries(STEPS)) {
-      if (site.isPbft && RAFT_ONLY.includes(step)) continue
+      if (site.isPbft ? RAFT_ONLY.includes(step) : step === gateway) continue
       await step(site)
       await site.writes()
       console.log(`ok     ${protocol}: ${title}`)
@@ -226,7 +250,8 @@ if (args[0] === IN_NAMESPACE) {
   // Connections come from 127.0.0.1, for which the certificate of every member is valid.
   for (const line of ['link set lo up', 'route add local 10.0.0.0/24 dev lo src 127.0.0.1'])
     execFileSync('ip', line.split(' '))
-  for (const protocol of args.length > 1 ? args.slice(1) : ['raft', 'pbft']) await follow(protocol)
+  for (const part of args.length > 1 ? args.slice(1) : ['raft', 'pbft', 'chains'])
+    await (part === 'chains' ? checkChains() : follow(part))
 } else {
   const command = ['--net', process.execPath, import.meta.filename, IN_NAMESPACE, ...args]
   process.exitCode = spawnSync('unshare', command, { stdio: 'inherit' }).status ?? 1

@@ -1,10 +1,10 @@
 // The machines of docs/tls.md, each with its own directory, and the operator's machine with the CA.
 import assert from 'node:assert/strict'
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
-import { connect } from 'node:http2'
 import { tmpdir } from 'node:os'
 import { basename, join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { connect } from 'node:tls'
 import { LocalProcess, lastLines, WAIT_MS_MAX } from '../../../dist/cli/local/process.js'
 import { Client, EtcdClient, readPbftTrust } from '../../../dist/client/index.js'
 
@@ -12,6 +12,9 @@ const QUORATE = [process.execPath, resolve('bin/quorate.js')]
 const PAGE = readFileSync('docs/tls.md', 'utf8').replace(/\\\n +/g, '')
 /** Each step of the guide must overlap with at least this many acknowledged writes. */
 const WRITES_PER_STEP = 20
+
+/** What an HTTP/2 client sends first: the preface, and an empty SETTINGS frame. */
+const HELLO = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0'
 
 export const addressOf = (name) => `10.0.0.${name.slice(1)}`
 
@@ -95,17 +98,23 @@ export class Site {
   }
 
   /** Whether a port starts HTTP/2 for this certificate. Throws if it fails for a reason other than a rejection. */
-  accepts(machine, name, address) {
+  accepts(machine, name, address, caFile = 'ca.crt') {
     const [cert, key] = ['crt', 'tls.key'].map((end) =>
       readFileSync(this.path(machine, `${name}.${end}`)),
     )
-    const ca = readFileSync(this.path('alice', 'ca.crt'))
-    const session = connect(`https://${address}`, { ca, cert, key })
+    const ca = readFileSync(this.path('alice', caFile))
+    const [host, port] = address.split(':')
+    // Node's HTTP/2 client can wait forever after etcd's TLS alert.
+    const socket = connect({ host, port: Number(port), ca, cert, key, ALPNProtocols: ['h2'] })
     return new Promise((done, fail) => {
-      session.on('remoteSettings', () => done(true))
-      session.on('close', () => done(false))
-      session.on('error', (error) => /ECONNRESET|EPIPE|ALERT/.test(error.code) || fail(error))
-    }).finally(() => session.destroy())
+      socket.on('secureConnect', () => socket.write(HELLO))
+      socket.on('data', () => done(true))
+      socket.on('close', () => done(false))
+      socket.on('error', (error) =>
+        /ECONNRESET|EPIPE|ALERT/.test(error.code) ? done(false) : fail(error),
+      )
+      socket.setTimeout(WAIT_MS_MAX, () => fail(new Error(`${address} does not respond`)))
+    }).finally(() => socket.destroy())
   }
 
   serve(name) {

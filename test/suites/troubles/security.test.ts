@@ -90,6 +90,28 @@ it('a certificate that was not renewed', async () => {
   await recovers(cluster)
 })
 
+it('a revocation list of another CA', async () => {
+  const cluster = await prepared({ nodes: 1 })
+  const authority = await Authority.make()
+  const { certFile, keyFile } = writePair(cluster.root, 'peer', await authority.issue())
+  const [caFile, crlFile] = [join(cluster.root, 'peer-ca.crt'), join(cluster.root, 'peer.crl')]
+  writeFileSync(caFile, authority.cert)
+  writeFileSync(crlFile, await (await Authority.make()).revoke(['02']))
+  const peerUrl = cluster.node('n1').peerUrl.replace('http', 'https')
+  cluster.node('n1').start({
+    flags: [
+      ...['--peer-cert-file', certFile, '--peer-key-file', keyFile],
+      ...['--peer-trusted-ca-file', caFile, '--peer-crl-file', crlFile],
+      ...['--listen-peer-urls', peerUrl, '--initial-advertise-peer-urls', peerUrl],
+      ...['--initial-cluster', `n1=${peerUrl}`],
+    ],
+  })
+  await statusNames(cluster, { what: /revokes nothing/, cause: /trusted CA/, next: /install/ })
+  expect(await alertsNow(cluster, { holdMinutes: 20 })).toEqual(['QuorateForeignCrl'])
+  writeFileSync(crlFile, await authority.revoke([]))
+  await recovers(cluster)
+})
+
 it('a PBFT replica that contradicts itself', async () => {
   const cluster = await started({ protocol: 'pbft', flags: ['--enable-fault-injection'] })
   const primary = await cluster.primary()

@@ -8,15 +8,24 @@ import {
   openSync,
   readdirSync,
   readFileSync,
+  renameSync,
   rmSync,
   writeFileSync,
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import * as x509 from '@peculiar/x509'
-import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { SILENT } from '../../../src/base/log.js'
+import { toGatewayConfig } from '../../../src/cli/commands/gateway.js'
+import { tlsOf } from '../../../src/cli/session.js'
+import { clientTls } from '../../../src/client/tls.js'
 import { tryLock } from '../../../src/node/host/file-lock.js'
+import { openTls } from '../../../src/node/host/tls.js'
+import { toConfig } from '../../../src/node/node-options.js'
+import { peerAccessOf } from '../../../src/node/start/peer-access.js'
 import { readRevoked } from '../../../src/rpc/tls/pem.js'
+import { tryHandshake } from '../../../src/rpc/tls/trial.js'
 import { Authority } from '../../support/certificates.js'
 import { expectMode } from '../../support/facilities.js'
 import { runHere } from './run.js'
@@ -43,6 +52,100 @@ beforeEach(async () => {
   await pki('--nodes n1=10.0.0.1,n2,n3,n4 --clients alice')
 })
 afterEach(() => rmSync(dir, { recursive: true }))
+
+describe('the list of a CA', () => {
+  const filesOf = (name: string) => ({
+    ...{ certFile: at(`${name}.crt`), keyFile: at(`${name}.tls.key`) },
+    caFile: at('ca.crt'),
+  })
+
+  /** Opens everything that loads a CA. Returns a function that tries each with a member's certificate. */
+  function openReaders(list: { readonly crlFile?: string } = {}) {
+    const tls = { ...filesOf('n2'), ...list }
+    const node = openTls(
+      toConfig({
+        name: 'n2',
+        dataDir: at('data'),
+        listenPeer: '127.0.0.1:2',
+        peers: { n2: '127.0.0.1:2' },
+        tls,
+      }),
+      SILENT,
+    )
+    const times = { commandTimeout: 1, dialTimeout: 1 }
+    const gateway = toGatewayConfig({
+      ...{ clusterFile: at('cluster.json'), signingKeyFile: at('alice.key'), ...times },
+      ...{ listen: '127.0.0.1:1', endpoints: 'a:1,b:1', watchInterval: 100 },
+      ...{ certFile: tls.certFile, keyFile: tls.keyFile, trustedCaFile: tls.caFile },
+      ...{ cacert: tls.caFile, ...list, ...(list.crlFile && { clientCrlFile: list.crlFile }) },
+    })
+    const ports = [node.clientPort, node.peerPort, openTls(gateway, SILENT).clientPort]
+    const callers = [
+      ...[node.toPeers, node.toClientPorts, peerAccessOf(tls).way.tls],
+      ...[
+        tls,
+        gateway.replicaTls,
+        tlsOf({ endpoints: [], cacert: tls.caFile, ...list, ...times }).tls,
+      ].map((one) => clientTls(one!)),
+    ]
+    return async (name: string) => {
+      const { credentials } = clientTls({ ...filesOf(name), ca: read('ca.crt') })
+      const failures = await Promise.all([
+        ...ports.map((port) => tryHandshake(port!, { credentials })),
+        ...callers.map((caller) => tryHandshake({ credentials, clientAuth: false }, caller!)),
+      ])
+      return new Set(failures.map((one) => one?.reason ?? 'accepted'))
+    }
+  }
+
+  it('is read from beside the CA file, as soon as it exists', async () => {
+    const attemptAll = openReaders()
+    expect(await attemptAll('n1')).toEqual(new Set(['accepted']))
+    await pki('revoke n1')
+    expect(await attemptAll('n1')).toEqual(new Set(['it is revoked']))
+    expect(await attemptAll('n3')).toEqual(new Set(['accepted']))
+  })
+
+  it('is read in addition to a configured one', async () => {
+    await pki('revoke n1')
+    renameSync(at('ca.crl'), at('further.crl'))
+    await pki('revoke n3')
+    const attemptAll = openReaders({ crlFile: at('further.crl') })
+    for (const name of ['n1', 'n3'])
+      expect(await attemptAll(name)).toEqual(new Set(['it is revoked']))
+  })
+
+  it('is kept by credentials that trust only the CA of a join token', async () => {
+    await pki('revoke n1')
+    const { credentials } = clientTls(filesOf('n2'))
+    const caller = { credentials: credentials.trustingOnly(credentials.authority!)! }
+    const port = { credentials: clientTls(filesOf('n1')).credentials, clientAuth: false }
+    expect(await tryHandshake(port, caller)).toMatchObject({ reason: 'it is revoked' })
+  })
+
+  it('makes a client warn once if it is foreign, or has become unreadable', async () => {
+    const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
+    onTestFinished(() => warn.mockRestore())
+    const port = {
+      credentials: clientTls({ ...filesOf('n1'), ca: read('ca.crt') }).credentials,
+      clientAuth: false,
+    }
+    const caller = clientTls(filesOf('n2'))
+    for (const list of [await (await Authority.make()).revoke([]), 'no list']) {
+      writeFileSync(at('ca.crl'), list)
+      for (const _ of [1, 2]) expect(await tryHandshake(port, caller)).toBe(null)
+    }
+    const naming = expect.stringContaining(at('ca.crl'))
+    expect(warn.mock.calls.map(([text]) => text)).toEqual([naming, naming])
+  })
+
+  it("must be readable beside our CA, and is ignored beside another tool's", async () => {
+    writeFileSync(at('ca.crl'), 'no list')
+    expect(() => clientTls({ caFile: at('ca.crt') })).toThrow(at('ca.crl'))
+    writeFileSync(at('ca.crt'), (await Authority.make()).cert)
+    expect(clientTls({ caFile: at('ca.crt') }).credentials.lists).toEqual([])
+  })
+})
 
 describe('quorate pki revoke', () => {
   it('lists the current certificate and all that it has replaced', async () => {

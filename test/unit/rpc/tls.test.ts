@@ -234,14 +234,18 @@ describe('a port with TLS', () => {
   })
 
   it("is rejected by a caller whose list encodes the CA's name in another string type", async () => {
-    const credentials = await credentialsOf()
-    const { port } = await serve({ credentials, clientAuth: true })
-    const text = Buffer.from(await ca.revoke([credentials.certificate!.serialNumber]))
+    // The caller lacks the root's key, so only the name ties the list to the chain.
+    const issuer = await ca.authorize('Issuer', '7f')
+    const { port } = await serve({
+      credentials: await credentialsOf({}, {}, issuer),
+      clientAuth: false,
+    })
+    const text = Buffer.from(await ca.revoke(['7f']))
     // Change the tag from PrintableString to UTF8String.
     const tag = text.indexOf('Test CA') - 2
     expect(text[tag]).toBe(0x13)
     text[tag] = 0x0c
-    const caller = { credentials: await credentialsOf({}, { crl: { text } }) }
+    const caller = { credentials: new Credentials({ ca: { text: issuer.cert }, crl: { text } }) }
     await expect(ask(port, caller)).rejects.toThrow('its certificate is revoked')
   })
 
@@ -279,10 +283,22 @@ describe('a port with TLS', () => {
     const first = await open()
     expect(first.text).toContain('200 OK')
     const session = await first.ticket
+    expect((await open(session)).text).toContain('200 OK')
     writeFileSync(file, lists.join('\n'))
     expect((await open(session)).text).toBe('closed')
     expect((await open()).text).toBe('closed')
     expect(rejected.join()).toMatch(/CN=alice.*revoked.*CN=alice.*revoked/)
+  })
+
+  it('still identifies the server after the check of its chain', async () => {
+    const issuer = await ca.authorize('Issuer', '7f')
+    const { cert, key } = await issuer.issue({ cn: 'n1' })
+    const chain = { cert: { text: `${cert}\n${issuer.cert}` }, key: { text: key } }
+    const { port } = await serve({ credentials: new Credentials(chain), clientAuth: false })
+    const crl = { text: await ca.revoke(['7e']) }
+    const channel = dial(port, { credentials: await credentialsOf({}, { crl }) })
+    await channel.unary(echo, 'x')
+    expect([channel.certificate?.subject, channel.certificate?.subject]).toEqual(['CN=n1', 'CN=n1'])
   })
 
   it.each([
