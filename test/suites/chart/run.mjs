@@ -83,7 +83,8 @@ function variablesOf(objects) {
 
 function writeSecrets() {
   const pki = join(scratch, 'pki')
-  run(process.execPath, ['bin/quorate.js', 'pki', '--protocol=raft', '--nodes=q-0', '--dir', pki])
+  const nodes = '--nodes=q-0=*.q-peers.shop.svc'
+  run(process.execPath, ['bin/quorate.js', 'pki', '--protocol=raft', nodes, '--dir', pki])
   for (const folder of ['cluster', 'tls', 'root']) mkdirSync(join(scratch, folder))
   const files = {
     'cluster/secret': 'cluster.secret',
