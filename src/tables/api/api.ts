@@ -155,6 +155,9 @@ export type Patch<Row> = unknown extends Row
           | (undefined extends Row[F] ? undefined : never)
       }
 
+/** A partial row that also removes fields that the row's type lacks, such as an old name. */
+type Removing<Row> = Patch<Row> & Readonly<Record<string, undefined>>
+
 /** A table inside `db.write`. Reads include the transaction's own writes. */
 export interface WritableRows<Row, K, Input = Row> extends Rows<Row, K> {
   /** Creates or replaces a row, including its expiry. Without `ttlMs`, the row does not expire. */
@@ -162,13 +165,14 @@ export interface WritableRows<Row, K, Input = Row> extends Rows<Row, K> {
   /**
    * Replaces the named top-level fields, and removes those that are `undefined`. Fields that the
    * schema does not know are kept, and so is the expiry unless `ttlMs` is given. Returns the new
-   * row, or undefined if the row does not exist.
+   * row, or undefined if the row does not exist. Throws `Invalid` if a stored field that you do not
+   * name, such as an old name, would override the update: pass that field as `undefined`.
    *
    *     await db.write(({ users }) => users.update(id, { name }))
    */
   update(
     key: K,
-    fields: Patch<Row> | Patch<Input>,
+    fields: Patch<Row> | Patch<Input> | Removing<Row>,
     options?: { readonly ttlMs?: number | undefined },
   ): Promise<Row | undefined>
   /** Removes the row, if there is one. */

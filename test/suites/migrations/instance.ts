@@ -26,7 +26,10 @@ const methods: Row = {
     db.write(
       async ({ users }: Any) => {
         const [before] = await Promise.all([users.raw.get(key), users.get(key)])
-        await users[method](key, fields)
+        // JSON cannot carry `undefined`, so remove the other name of a renamed field here.
+        const isRenamed = 'readAs' in recipe && ('mail' in fields || 'email' in fields)
+        const removed = isRenamed && { mail: undefined, email: undefined }
+        await users[method](key, { ...removed, ...fields })
         return { before, fields }
       },
       { once },

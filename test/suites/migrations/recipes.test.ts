@@ -182,6 +182,10 @@ it('the check before a deploy fails for duplicates, and adds no index', async ()
 it('the simulated deploy passes, and fails without the widened release', async () => {
   const [code, recipe] = [codeOf('Test a deploy'), await recipeOf('Rename a field')]
   await evaluate(code, recipe)
+  // The rollback: the two releases, the two names and the two rewrites change places.
+  const { widened, changed, undo, User } = recipe
+  const swapped = code.replace(/\be?mail\b/g, (name) => (name === 'mail' ? 'email' : 'mail'))
+  await evaluate(swapped, { widened: changed, changed: widened, migrate: undo, Renamed: User })
   await expect(evaluate(code, { ...recipe, widened: recipe.original })).rejects.toThrow(
     'value.mail',
   )

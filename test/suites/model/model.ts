@@ -33,18 +33,15 @@ function readBy(release: Release, row: Row): Row {
   return defined({ v: 2, email: email?.toLowerCase(), cents, team, plan, ...own })
 }
 
+/** Without fields, it returns the row that a rewrite stores. */
 export function updatedBy(release: Release, row: Row, fields: Row): Row {
   const before = readBy(release, row)
   const wanted = readBy(release, { ...before, ...fields })
   const isRewrite = Object.keys(fields).length === 0
   const readsRight = (tried: Row) => isDeepStrictEqual(readBy(release, tried), wanted)
-  const isOld = row.v === 1 && release > 1
   const isReplaced = (name: string) =>
     name in fields && (fields[name] === undefined || name in wanted)
-  const hasCopy = isOld && row.mail === before.email
-  const isStale = (name: string) =>
-    name === 'mail' && hasCopy && (isRewrite || wanted.email !== before.email)
-  const unknown = without(row, (name) => name in before || isReplaced(name) || isStale(name))
+  const unknown = without(row, (name) => name in before || isReplaced(name))
   const upgraded = { ...unknown, ...wanted }
   const withRole = { ...upgraded, ...defined({ role: row.role }) }
   return !isRewrite && !('role' in fields) && readsRight(withRole) ? withRole : upgraded
@@ -118,8 +115,11 @@ export async function run(before: State, call: Call, ranAt = Number.POSITIVE_INF
     delete: (key: Parts) => void state.delete(JSON.stringify(key)),
     update(key: Parts, fields: Row, expiry: Row) {
       const old = at(key)
-      if (old) put({ ...old, row: updatedBy(release, old.row, fields) }, expiry)
-      if (old?.row.v === 1 && release > 1) upgrades++
+      if (old === undefined) return undefined
+      const updated = updatedBy(release, old.row, fields)
+      const isEmpty = Object.keys(fields).length === 0
+      put({ ...old, row: isEmpty ? old.row : updated }, expiry)
+      if (!isEmpty && old.row.v === 1 && release > 1) upgrades++
       return get(key)
     },
   }

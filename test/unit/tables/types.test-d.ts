@@ -109,6 +109,12 @@ test('a row may be missing, and is written whole or in part', async () => {
   tx.users.set('ada', tx.users.get('bob'))
   // @ts-expect-error: a required field cannot be removed
   await tx.users.update('ada', { email: undefined })
+  await tx.users.update('ada', { email: 'ada@example.org', mail: undefined })
+  await tx.users.update('ada', { mail: undefined })
+  // @ts-expect-error: an unknown field can only be removed
+  await tx.users.update('ada', { email: 'ada@example.org', mail: 'ada@example.org' })
+  // @ts-expect-error: a required field cannot be removed
+  await tx.users.update('ada', { email: undefined, mail: undefined })
   // @ts-expect-error: a number has no fields
   await tx.visits.update('home', 1)
 })
