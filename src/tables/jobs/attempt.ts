@@ -25,6 +25,7 @@ import {
   completeJob,
   isPermanent,
   markDead,
+  readableFailure,
   retryDelayMs,
   shortMessageOf,
   stackOf,
@@ -95,7 +96,8 @@ export class JobAttempt {
       if (this.#finished === undefined && this.#hasUsedSignal) signal.throwIfAborted()
       // If the handler's `finish` failed, the attempt fails even if nobody awaited that call.
       await (this.#finished ?? this.#end(claimsNext()))
-    } catch (error) {
+    } catch (thrown) {
+      const error = readableFailure(thrown)
       // Wait for any `finish` in flight, because it may still commit.
       await this.#finished?.catch(() => {})
       this.#stopRenewing()

@@ -66,8 +66,9 @@ export function retryDelayMs(
     }
     requireAmount('its result', own, {})
     ms = own
-  } catch (cause) {
-    const message = `backoffMs failed: ${messageOf(cause)}`
+  } catch (thrown) {
+    const cause = readableFailure(thrown)
+    const message = `backoffMs failed: ${shortMessageOf(cause)}`
     report(new TablesError('Invalid', message, { ...tableAndKeyOf(path), cause }))
   }
   return jitter === 0 ? ms : ms * (1 + jitter * Math.random())
@@ -118,8 +119,26 @@ export function failureOf(job: StoredJob): Omit<DeadJob, 'id' | 'data'> {
   }
 }
 
-export const shortMessageOf = (cause: unknown): string =>
-  (messageOf(cause) || String(cause)).slice(0, ERROR_LENGTH_MAX)
+export function shortMessageOf(cause: unknown): string {
+  // `Object.assign(new Error(), body)` can give an error any value as its message.
+  const message: unknown = messageOf(cause)
+  const text = typeof message === 'string' ? message || String(cause) : inspect(message)
+  return text.slice(0, ERROR_LENGTH_MAX)
+}
+
+/**
+ * Returns what the application threw, or a substitute if reading that value throws, as with a revoked
+ * Proxy. A thenable is also replaced, since an async function cannot return it.
+ */
+export function readableFailure(thrown: unknown): unknown {
+  try {
+    for (const read of [isPermanent, shortMessageOf, stackOf, inspect]) read(thrown)
+    if (typeof Object(thrown).then !== 'function') return thrown
+  } catch {
+    // The substitute below describes this failure.
+  }
+  return new Error('the thrown value cannot be read')
+}
 
 /**
  * Returns the stack traces of an error and its causes. It omits all other properties, because the
@@ -129,7 +148,8 @@ export function stackOf(error: unknown): string | undefined {
   let text = ''
   for (let one = Object(error); typeof one.stack === 'string'; one = Object(one.cause)) {
     // Truncate a long message, which would leave no space for the stack frames.
-    text += `${text && '\nCaused by: '}${one.stack.replace(one.message, (all: string) => all.slice(0, ERROR_LENGTH_MAX))}`
+    const message = typeof one.message === 'string' ? one.message : ''
+    text += `${text && '\nCaused by: '}${one.stack.replace(message, (all: string) => all.slice(0, ERROR_LENGTH_MAX))}`
     if (text === '' || text.length >= STACK_LENGTH_MAX) break
   }
   return text.slice(0, STACK_LENGTH_MAX) || undefined

@@ -171,3 +171,29 @@ it.each([
 ])('refuses a worker with %o', (options, message) => {
   expect(() => testTables(layout).work('jobs', () => {}, options as WorkOptions)).toThrow(message)
 })
+
+describe('a handler that throws', () => {
+  function revoked(): object {
+    const { proxy, revoke } = Proxy.revocable({}, {})
+    revoke()
+    return proxy
+  }
+  const withMessage = (message: unknown) => Object.assign(new Error(), { message })
+  const UNREADABLE = 'the thrown value cannot be read'
+
+  it.each<[string, () => unknown, string]>([
+    ['an object as the message', () => withMessage({ to: 'no address' }), "{ to: 'no address' }"],
+    ['a number as the message', () => withMessage(422), '422'],
+    ['a revoked Proxy', revoked, UNREADABLE],
+    ['a revoked Proxy as the cause', () => new Error('x', { cause: revoked() }), UNREADABLE],
+    ['a promise', () => new Promise(() => {}), UNREADABLE],
+  ])('%s fails an ordinary attempt', async (_name, thrown, error) => {
+    const { starts, errors, dead } = await started({ attempts: 2, backoffMs: 2_000 }, () => {
+      throw thrown()
+    })
+    await pass(3_000, 1_000)
+    expect(starts).toEqual([0, 2_000])
+    expect(errors.map((one) => Object(one).kind)).toEqual(['JobFailed', 'JobDead'])
+    expect(await dead()).toMatchObject([{ error }])
+  })
+})
