@@ -9,7 +9,8 @@ import type { StoredJob } from './jobs.js'
 import { CRONS, folderOf } from './paths.js'
 import { dateOf } from './timers.js'
 
-const YEAR_MS = 365 * 86_400_000
+const DAY_MS = 86_400_000
+const YEAR_MS = 365 * DAY_MS
 
 export interface CronPatternInZone {
   readonly pattern: string
@@ -67,8 +68,13 @@ export function advanceCronSchedule(path: string, job: StoredJob, now: number): 
   const { pattern, timezone, next: first = '' } = cronScheduleOf(job)
   // Croner searches backwards from one second before the given time.
   const [latest] = new Cron(pattern, { timezone }).previousRuns(1, new Date(now + 1_000))
-  const time = Math.max(Date.parse(first), latest?.getTime() ?? 0)
-  const next = nextCronTime({ pattern, timezone }, time)
+  let time = Math.max(Date.parse(first), latest?.getTime() ?? 0)
+  let next = nextCronTime({ pattern, timezone }, time)
+  // The backward search misses a time that the clock skips before midnight.
+  if (next !== undefined && Date.parse(next) <= now) {
+    time = Date.parse(next)
+    next = nextCronTime({ pattern, timezone }, time)
+  }
   return { ...job, data: { pattern, timezone, last: dateOf(time), next } }
 }
 
@@ -79,15 +85,46 @@ export function nextRunOf(path: string, job: StoredJob): StoredJob | undefined {
 
 const isCron = (path: string): boolean => folderOf(path) === CRONS
 
-export function nextCronTime(
+export function nextCronTime(schedule: CronPatternInZone, time: number): string | undefined {
+  const found = clockChangeOverNextRun(schedule, time) ?? nextMatch(schedule, time)
+  return found?.toISOString()
+}
+
+/**
+ * If the clock skips the next time of a pattern with one time per day, returns when it does so.
+ * Croner omits that run if the skipped hour ends at midnight, as in America/Nuuk.
+ */
+function clockChangeOverNextRun(
   { pattern, timezone }: CronPatternInZone,
   time: number,
-): string | undefined {
+): Date | undefined {
+  if (timezone === 'UTC' || !new CronPattern(pattern).isFixedTime) return undefined
+  const format = new Intl.DateTimeFormat('en', { timeZone: timezone, timeZoneName: 'longOffset' })
+  const offsetMsAt = (at: number): number => {
+    const [, sign, hours = 0, minutes = 0] = /GMT([+-])(\d\d):(\d\d)/.exec(format.format(at)) ?? []
+    return (sign === '-' ? -60_000 : 60_000) * (60 * Number(hours) + Number(minutes))
+  }
+  // UTC skips no times, so a search in it finds the local time even if that does not exist.
+  const local = nextMatch({ pattern, timezone: 'UTC' }, time + offsetMsAt(time))?.getTime()
+  if (local === undefined) return undefined
+  const [before, after] = [offsetMsAt(local - DAY_MS), offsetMsAt(local + DAY_MS)]
+  let [early, late] = [local - after, local - before]
+  if (after <= before || offsetMsAt(early) !== before || offsetMsAt(late) !== after)
+    return undefined
+  while (late - early > 1) {
+    const middle = Math.floor((early + late) / 2)
+    if (offsetMsAt(middle) === before) early = middle
+    else late = middle
+  }
+  return new Date(late)
+}
+
+function nextMatch({ pattern, timezone }: CronPatternInZone, time: number): Date | undefined {
   const cron = new Cron(pattern, { timezone })
   const found = cron.nextRun(new Date(time))
   if (found === null) return undefined
   // Croner 11 treats 31 February as 3 March and skips the days between, so retry from 1 March.
   const march = Number(new Cron('0 0 1 3 *', { timezone }).nextRun(new Date(+found - YEAR_MS)))
   const isPassed = time < march && march <= +found
-  return ((isPassed && cron.nextRun(new Date(march - 1))) || found).toISOString()
+  return (isPassed && cron.nextRun(new Date(march - 1))) || found
 }

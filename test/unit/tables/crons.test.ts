@@ -301,6 +301,36 @@ describe('summer time in Paris', () => {
   })
 })
 
+describe('summer time in Nuuk, which skips the hour before midnight', () => {
+  const NUUK = { timezone: 'America/Nuuk' }
+
+  it.each([
+    ['a daily time in that hour runs once, at the change', '30 23 * * *', ['01:00', '00:30']],
+    ['the start of that hour runs at the change', '0 23 * * *', ['01:00', '00:00']],
+    ['a weekly time runs on its day', '30 23 * * SAT', ['01:00']],
+    ['the time of the next day does not run early', '30 23 * * SUN', ['00:30']],
+    ['other patterns leave out skipped times', '30 11,23 * * *', ['12:30', '00:30']],
+  ])('%s', async (_name, pattern, expected) => {
+    const { db } = testTablesAt('2030-03-30T22:00Z')
+    const ran: string[] = []
+    record(db, pattern, ran, () => {}, NUUK)
+    await db.advance(28 * HOUR)
+    expect(ran).toEqual(expected)
+  })
+
+  it('one run catches up with that time and the earlier ones', async () => {
+    const { db } = testTablesAt('2030-03-28T12:00Z')
+    const ran: string[] = []
+    const first = record(db, '30 23 * * *', ran, () => {}, NUUK)
+    await db.advance(0)
+    await first.close()
+    await db.advance(72 * HOUR)
+    record(db, '30 23 * * *', ran, () => {}, NUUK)
+    await db.advance(HOUR)
+    expect(ran).toEqual(['01:00'])
+  })
+})
+
 it.each<[string, unknown, unknown, RegExp]>([
   ['c', '61 * * * *', {}, /"c": the pattern '61 \* \* \* \*' is invalid: Invalid value for minute/],
   ['c', '* * *', {}, /five, six, or seven/],
