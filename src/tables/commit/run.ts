@@ -8,6 +8,7 @@ import type { Snapshot } from '../store/snapshot.js'
 import type { Entry } from '../store/store.js'
 import { AwaitTrackingPromise, afterMicrotasks, never } from '../store/waiting.js'
 import type { Call } from './call.js'
+import { SortedPaths } from './sorted-paths.js'
 
 /**
  * etcd allows a Txn 128 operations per list and 1.5 MiB. These limits are lower, to leave room for
@@ -24,6 +25,8 @@ const GUARDED_BYTES_MAX = 700_000
 const READS_MAX = 10_000
 /** The number of rows that `convert` processes before it yields to other work. */
 const ROWS_PER_STEP = 500
+/** This many listings visit every write. Later ones search the sorted paths of the writes. */
+const SCANNING_LISTINGS = 16
 export const TRANSACTION_RULE =
   'a transaction may only await its own tables, and must have no side effects'
 const UNAWAITED = 'the transaction returned with a pending read or `update`; await it first'
@@ -57,8 +60,8 @@ export interface PageOptions {
   readonly limit: number
   readonly reverse?: boolean
   readonly isCompared?: boolean
-  /** Additional writes that the listing treats as if the transaction had already made them. */
-  readonly pending?: Writes
+  /** Additional writes within the span, which the listing treats as the transaction's own. */
+  readonly pending?: Writes | undefined
   /** A byte budget. The page ends early when it is exhausted. */
   readonly budget?: ByteBudget | undefined
 }
@@ -97,6 +100,9 @@ export class TransactionRun {
   readonly #requests: Request[] = []
   /** The values that the method `before` has read from the snapshot, by path. */
   readonly #texts: Writes = new Map()
+  readonly #writeListeners: ((path: string) => void)[] = []
+  #scansLeft = SCANNING_LISTINGS
+  #writtenPaths: SortedPaths | undefined
   #end: ((outcome: RunOutcome<never>) => void) | null = null
   /** The error with which the library aborted this transaction. */
   #failure: TablesError | null = null
@@ -187,7 +193,7 @@ export class TransactionRun {
   count(span: Span, pending?: Writes): Promise<number> {
     return this.#read(span.from, async () => {
       if (span.from >= span.to) return 0
-      const written = this.#writtenIn(span, pending)
+      const written = this.#writtenIn(span, { pending })
       const [[counted], replaced] = await Promise.all([
         this.#fetch((snapshot) => snapshot.count(span)),
         this.#fetchAll([...written.keys()]),
@@ -202,7 +208,7 @@ export class TransactionRun {
     const { limit, reverse = false, isCompared = true, budget } = page
     return this.#read(span.from, async () => {
       if (limit === 0 || span.from >= span.to) return []
-      const written = this.#writtenIn(span, page.pending)
+      const written = this.#writtenIn(span, page)
       const deletions = [...written.values()].filter((text) => text === undefined).length
       const entries = await this.#fetch((snapshot) =>
         snapshot.list(span, limit + deletions, reverse, budget),
@@ -245,6 +251,7 @@ export class TransactionRun {
     stored.keys += Number(text !== undefined) - Number(old !== undefined)
     stored.length += (text?.length ?? 0) - (old?.length ?? 0)
     this.writes.set(path, text)
+    for (const listener of this.#writeListeners) listener(path)
     const over = (what: string, limit: number) =>
       this.#fail(
         'TooLarge',
@@ -256,6 +263,12 @@ export class TransactionRun {
     // Limit deletions too. Even deleting an absent row, which writes nothing, costs a read.
     if (this.writes.size - stored.keys > KEYS_MAX)
       throw over(`deletes over ${KEYS_MAX} keys`, KEYS_MAX)
+  }
+
+  /** Calls the listener with each written path: now, and whenever its write changes. */
+  followWrites(listener: (path: string) => void): void {
+    for (const path of this.writes.keys()) listener(path)
+    this.#writeListeners.push(listener)
   }
 
   /** Adds a conditional operation. Returns false if it would exceed the count or byte limit. */
@@ -354,18 +367,41 @@ export class TransactionRun {
       () => {},
     )
     if (this.#end === null) return never()
+    for (const path of this.writes.keys())
+      for (const listener of this.#writeListeners) listener(path)
     this.writes.clear()
     this.#stored = { keys: 0, length: 0 }
     for (const [path, text] of before) this.set(path, text)
     this.#readsLeft = READS_MAX
   }
 
-  #writtenIn(span: Span, pending: Writes = new Map()): Writes {
+  /** Returns the writes in a span, up to the `limit` first puts if that saves work. */
+  #writtenIn(span: Span, page: Partial<PageOptions>): Writes {
+    const { limit = Number.POSITIVE_INFINITY, reverse = false, pending } = page
     const written: Writes = new Map()
-    for (const writes of [this.#earlier, this.writes, pending])
-      for (const path of writes.keys())
-        if (contains(span, path)) written.set(path, writes.get(path))
+    if (this.#scansLeft-- > 0) {
+      for (const writes of [this.#earlier, this.writes])
+        for (const path of writes.keys())
+          if (contains(span, path)) written.set(path, writes.get(path))
+    } else {
+      let puts = 0
+      for (const path of this.#sortedPaths().within(span, reverse)) {
+        const writes = this.writes.has(path) ? this.writes : this.#earlier
+        if (writes.has(path)) written.set(path, writes.get(path))
+        if (writes.get(path) !== undefined && !pending?.has(path) && ++puts >= limit) break
+      }
+    }
+    for (const [path, text] of pending ?? []) written.set(path, text)
     return written
+  }
+
+  #sortedPaths(): SortedPaths {
+    if (this.#writtenPaths !== undefined) return this.#writtenPaths
+    const paths = new SortedPaths()
+    for (const path of this.#earlier.keys()) paths.add(path)
+    this.followWrites((path) => paths.add(path))
+    this.#writtenPaths = paths
+    return paths
   }
 
   async #fetchAll(paths: readonly string[]): Promise<Map<string, Entry>> {

@@ -41,20 +41,28 @@ export function queriesOf(
   const folder = `${indexFolderOf(index)}/`
 
   /** Runs `read` once the index is built. If it was already built, rechecks that in parallel. */
-  async function whenReady<T>(read: (pending: Writes) => Promise<T>): Promise<T> {
+  async function whenReady<T>(read: () => Promise<T>): Promise<T> {
     const ready = indexing.requireReady(index)
     const last = run.snapshot.store.catalog?.indexes.find((one) => isSameIndex(one, index))
     if (last?.state !== 'ready') await ready
-    const [result] = await Promise.all([indexing.pending(index).then(read), ready])
+    const [result] = await Promise.all([read(), ready])
     return result
   }
 
   async function find(span: Span, limit: number, reverse = false) {
-    const listed = await whenReady((pending) => run.list(span, { limit, reverse, pending }))
+    const own: Writes = new Map()
+    const listed = await whenReady(async () => {
+      const pending = await indexing.ownEntries(index, span, limit, reverse)
+      for (const [entry, text] of pending)
+        if (text !== undefined) own.set(rowPathOf(index, entry), text)
+      return run.list(span, { limit, reverse, pending })
+    })
     const found: Found[] = []
     for (let at = 0; at < listed.length; at += ROWS_PER_READ) {
       const entries = listed.slice(at, at + ROWS_PER_READ).map(([entry]) => entry)
-      const texts = await transaction.getAll(entries.map((entry) => rowPathOf(index, entry)))
+      const paths = entries.map((entry) => rowPathOf(index, entry))
+      // Ignore the writes made since the listing. A row that has moved would seem to be stale.
+      const texts = await transaction.getAll(paths, own)
       for (const [nth, entry] of entries.entries()) {
         const [path, text] = [rowPathOf(index, entry), texts[nth]]
         // Skip a stale entry: another tool may have changed the row without updating the index.
@@ -109,7 +117,9 @@ export function queriesOf(
       if (unknown.length > 0) await rejectFieldFilters(transaction, table, schema, unknown)
       checkOptions('count', range)
       const span = spanOfIndex(index, range)
-      return whenReady((pending) => transaction.count(span, table, pending))
+      return whenReady(async () =>
+        transaction.count(span, table, await indexing.ownEntries(index, span)),
+      )
     },
     get(values: unknown, options?: unknown) {
       checkOptions('get', options)
