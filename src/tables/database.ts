@@ -18,9 +18,10 @@ import { parseJob } from './format/jobs.js'
 import { ONCE, queueOf, tableAndKeyOf } from './format/paths.js'
 import { checkPattern, cronScheduleOf, nextCronTime } from './format/plan.js'
 import { decode } from './format/values.js'
+import { CoverageChecker } from './indexes/coverage.js'
 import { listIndexes, setIndexStateAndWait, verifyIndex } from './indexes/index-calls.js'
 import { IndexMaintainer } from './indexes/keeper.js'
-import { hasOutdated, outdatedWarning } from './indexes/outdated.js'
+import { outdatedWarning } from './indexes/outdated.js'
 import { cronPathOf, listCrons, removeCron, storeCron } from './jobs/crons.js'
 import { type WorkerConfig, workerConfigOf } from './jobs/failures.js'
 import { RunningJobs } from './jobs/running.js'
@@ -78,9 +79,11 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
     const store = new Store(source, prefix)
     const waitForIndex = (waits: number): Promise<void> => keeper.hurry(waits)
     this.engine = new Engine(store, { now, onError, isAlone, waitForIndex })
-    const keeper = new IndexMaintainer(this.engine, store)
+    const coverage = new CoverageChecker(this.engine, layout, (index) => {
+      if (!this.#rewritten.has(index.table)) this.#warn(outdatedWarning(index))
+    })
+    const keeper = new IndexMaintainer(this.engine, store, coverage)
     this.keeper = keeper
-    keeper.onUnready = (index) => void this.#warnOfOutdated(index)
     this.#live = new LiveQueries(this.engine)
     this.expiry = expirySchedule(this.engine)
     void this.expiry.follow()
@@ -334,13 +337,6 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
     if (part?.kind !== 'table')
       throw new TablesError('Invalid', 'expected a table', { table: name })
     return part
-  }
-
-  async #warnOfOutdated(index: IndexDefinition): Promise<void> {
-    const { schema } = this.#table(index.table)
-    // Ignore errors, because index maintenance already reports problems with the store.
-    const isFound = schema && (await hasOutdated(this.engine, index, schema).catch(() => false))
-    if (isFound && !this.#rewritten.has(index.table)) this.#warn(outdatedWarning(index))
   }
 
   #scopeOf(transaction: Transaction): TransactionScope {

@@ -45,8 +45,17 @@ export type IndexBound<Values> = Values extends readonly [infer First, ...unknow
   ? First | Start<Values>
   : never
 
+/** The options of every query on an index. */
+export interface IndexQueryOptions {
+  /**
+   * Accepts an index that misses rows until `db.rewrite` has stored them as the schema reads them.
+   * The query then finds rows by their stored values. Default: false, so it fails as `Invalid`.
+   */
+  readonly allowIncomplete?: boolean | undefined
+}
+
 /** Selects the rows that an index returns. The bounds apply to the indexed values. */
-export interface IndexListOptions<Values> extends Range<IndexBound<Values>> {
+export interface IndexListOptions<Values> extends Range<IndexBound<Values>>, IndexQueryOptions {
   /** The `next` of the previous page. */
   readonly after?: string | null | undefined
   /** The maximum number of rows. Default: no limit. */
@@ -64,7 +73,7 @@ export interface Index<Row, K, Values> {
     options: IndexListOptions<Values> & { readonly limit: number },
   ): Promise<{ rows: [K, Row][]; next: string | undefined }>
   /** Returns the number of rows, without fetching them. */
-  count(range?: Range<IndexBound<Values>>): Promise<number>
+  count(range?: Range<IndexBound<Values>> & IndexQueryOptions): Promise<number>
 }
 
 /** The values of all fields of an index, as a tuple. A single field needs no tuple. */
@@ -73,8 +82,12 @@ type AllOf<Values> = Values extends readonly [infer Only] ? Only | Values : Valu
 /** An index with `unique: true`, in which each value identifies at most one row. */
 export interface UniqueIndex<Row, K, Values> extends Index<Row, K, Values> {
   /** Returns the row with this value, or with this tuple of values. */
+  get(value: AllOf<Values>, options: IndexQueryOptions): Promise<Row | undefined>
+  /** Without options, `get` can also be a callback, as in `emails.map(users.by.email.get)`. */
   get(value: AllOf<Values>): Promise<Row | undefined>
   /** Returns the key of the row with this value, or with this tuple of values. */
+  keyOf(value: AllOf<Values>, options: IndexQueryOptions): Promise<K | undefined>
+  /** Without options, `keyOf` can also be a callback. */
   keyOf(value: AllOf<Values>): Promise<K | undefined>
 }
 
@@ -104,6 +117,11 @@ export interface StoredIndex {
   readonly unique: boolean
   /** The index's state. `mending` is like `filling`, but also removes incorrect entries. */
   readonly state: 'filling' | 'mending' | 'ready' | 'dropping'
+  /**
+   * `unchecked` until an instance with a schema has scanned the rows of a new index. `incomplete` if
+   * it has found rows that need `db.rewrite`. Otherwise absent.
+   */
+  readonly coverage?: 'unchecked' | 'incomplete'
 }
 
 /** The options of `db.verifyIndex`. `timeoutMs` applies to each batch. */

@@ -15,6 +15,9 @@ const KNOWN = {
   update: ['ttlMs'],
   list: [...RANGE, 'after', 'limit', 'reverse'],
   count: RANGE,
+  'list of an index': [...RANGE, 'after', 'limit', 'reverse', 'allowIncomplete'],
+  'count of an index': [...RANGE, 'allowIncomplete'],
+  'get of an index': ['allowIncomplete'],
   each: [...RANGE, 'reverse', 'raw', 'signal', 'timeoutMs'],
   'list of a queue': ['state', 'after', 'limit'],
   verifyIndex: ['repair', 'signal', 'timeoutMs'],
@@ -25,7 +28,7 @@ const KNOWN = {
   removeCron: ['signal', 'timeoutMs'],
   metrics: ['signal', 'timeoutMs'],
   // These calls have no options, but other libraries' do, so untyped callers may pass some.
-  ...{ queue: [], indexed: [], open: [], finish: [], get: [], keyOf: [], delete: [] },
+  ...{ queue: [], indexed: [], open: [], finish: [], get: [], delete: [] },
   ...{ cancel: [], has: [], counts: [], retry: [] },
 }
 

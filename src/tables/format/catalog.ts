@@ -14,7 +14,7 @@ export const INDEXES_MAX = 16
 const FIELDS_MAX = 8
 const NONE: Readonly<Record<string, unknown>> = {}
 
-export type IndexDefinition = Omit<StoredIndex, 'state'>
+export type IndexDefinition = Omit<StoredIndex, 'state' | 'coverage'>
 export type IndexId = Pick<StoredIndex, 'table' | 'name'>
 
 export const isSameIndex = (a: IndexId, b: IndexId): boolean =>
@@ -22,6 +22,10 @@ export const isSameIndex = (a: IndexId, b: IndexId): boolean =>
 
 export const describeIndex = ({ on, unique }: IndexDefinition): string =>
   `${unique ? 'unique ' : ''}on ${JSON.stringify(on)}`
+
+export const describeIncomplete = ({ table, on }: IndexDefinition): string =>
+  `misses rows whose ${on.join(' or ')} the schema reads differently from how it is stored. ` +
+  `Run db.rewrite('${table}') when all instances have this schema`
 
 export function indexError(
   kind: TablesError['kind'],

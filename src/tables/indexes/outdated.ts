@@ -1,15 +1,11 @@
 /**
- * Finds rows whose indexed fields the schema changes on reading, as with a new default. The index
- * holds the stored values, so queries miss these rows. The check is separate from filling, because
- * the instance that fills the index may not have the schema.
+ * Recognizes rows whose indexed fields the schema changes on reading, as with a new default. The
+ * index holds the stored values, so queries miss these rows.
  */
 import { types } from 'node:util'
 import type { Schema } from '../api/api.js'
-import { inBatches } from '../engine/batches.js'
-import type { Engine } from '../engine/engine.js'
-import type { IndexDefinition } from '../format/catalog.js'
+import { describeIncomplete, type IndexDefinition } from '../format/catalog.js'
 import { fieldOf, isPlainObject, withDates } from '../format/json.js'
-import { startingWith } from '../format/paths.js'
 import { parseStoredValue, schemaOutputOf } from '../format/values.js'
 
 /** Returns a string that is equal for two rows if they have the same indexed values. */
@@ -32,20 +28,5 @@ export function isOutdated(index: IndexDefinition, text: string, schema: Schema<
   return isPlainObject(read) && indexedValuesText(index, read) !== stored
 }
 
-export const outdatedWarning = ({ table, name, on }: IndexDefinition): string =>
-  `the index ${name} of ${table} misses rows whose ${on.join(' or ')} the schema reads differently from how ` +
-  `it is stored. Run db.rewrite('${table}') when all instances have this schema`
-
-/** Scans the table in the background until it finds an outdated row. */
-export async function hasOutdated(
-  engine: Engine,
-  index: IndexDefinition,
-  schema: Schema<unknown>,
-): Promise<boolean> {
-  const batches = inBatches(startingWith(`${index.table}/`), {
-    call: (query) => engine.backgroundRead(engine.closed, query),
-    step: (_, rows) => rows.some(([, text]) => isOutdated(index, text, schema)),
-  })
-  for await (const isFound of batches) if (isFound) return true
-  return false
-}
+export const outdatedWarning = (index: IndexDefinition): string =>
+  `the index ${index.name} of ${index.table} ${describeIncomplete(index)}`

@@ -9,7 +9,16 @@ import { parseStoredValue } from '../format/values.js'
 import { PROBED_FIELDS_MAX, probeSchema } from './reading.js'
 
 const RANGE = ['equals', 'prefix', 'gt', 'gte', 'lt', 'lte']
-const OPTIONS = [...RANGE, 'after', 'limit', 'reverse', 'raw', 'signal', 'timeoutMs']
+const OPTIONS = [
+  ...RANGE,
+  'after',
+  'limit',
+  'reverse',
+  'raw',
+  'allowIncomplete',
+  'signal',
+  'timeoutMs',
+]
 /** The names that other libraries use for conditions. */
 const CONDITION =
   /^(\$.*|where|filters?|query|selector|match|eq|equal(To)?|is|in|only|keys?|values?|neq?|not|like|contains|(starts|begins)With|range|between|above|below|before|from|to|(start|end)(At|After|Before|Key)?)$/i

@@ -1,4 +1,4 @@
-/** Implements `db.rewrite`. It stores no progress, so it can be repeated or run concurrently. */
+/** Implements `db.rewrite`. It stores no cursor, so it can be repeated or run concurrently. */
 import type { CallOptions, Key } from '../api/api.js'
 import { DuplicateError, messageOf, TablesError } from '../api/errors.js'
 import type { RewriteOptions, RewriteReport } from '../api/rewrite-api.js'
@@ -10,6 +10,7 @@ import { isPlainObject } from '../format/json.js'
 import { startingWith, tableAndKeyOf } from '../format/paths.js'
 import { isExpired } from '../format/timers.js'
 import { parseStoredValue } from '../format/values.js'
+import { recordRewrite } from '../indexes/coverage.js'
 import { DuplicateSearch } from '../indexes/duplicate-search.js'
 import { listIndexes } from '../indexes/index-calls.js'
 import { InvalidChangeFunction, type RewriteRule, rewriteRow } from './rewritten.js'
@@ -79,6 +80,9 @@ export async function rewrite(
     const found = await search.finish(resultsOf(engine, rule, dryRun, call), FINDINGS_MAX)
     counts.duplicates = found.count
     first.duplicates = found.pairs
+  } else {
+    const isWhole = rule.schema !== undefined && counts.rejected + counts.duplicates === 0
+    await recordRewrite(engine, rule.table, isWhole ? rule.declared : [], call)
   }
   return { ...counts, first }
 }

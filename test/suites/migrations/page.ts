@@ -10,11 +10,11 @@ export const RELEASES = ['original', 'widened', 'changed', 'narrowed']
 const PAGE = readFileSync(new URL('../../../docs/tables/migrations.md', import.meta.url), 'utf8')
 export const RECIPES = Array.from(PAGE.matchAll(/^### (.*)/gm), ([, title]) => title!)
 
-export const codeOf = (title: string): string =>
-  /```[jt]s\n(.*?)```/s.exec(PAGE.split(`# ${title}\n`)[1]!)![1]!
+export const codeOf = (title: string, nth = 0): string =>
+  [...PAGE.split(`# ${title}\n`)[1]!.matchAll(/```[jt]s\n(.*?)```/gs)][nth]![1]!
 
 export function evaluate(code: string, names: object = {}): Promise<Any> {
-  const all = { assert, simulateTables, table, z, ...names }
+  const all = { assert, indexed, simulateTables, table, z, ...names }
   const script = (module as Any).stripTypeScriptTypes(`(async () => {${code}})()`)
   return new Function(...Object.keys(all), `return ${script}`)(...Object.values(all))
 }

@@ -1,6 +1,7 @@
 /** Each recipe of the page on migrations, and its rollback, as rolling deploys of three embedded members that write. */
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { createNode } from 'quorate'
 import { openTables, table } from 'quorate/tables'
 import { expect, it, onTestFinished } from 'vitest'
 import { pick, seededRandom } from '../../../src/base/random.js'
@@ -160,6 +161,55 @@ it.each(RECIPES)(
     await check()
   },
 )
+
+it.each([
+  ['Rename a field', 'mail'],
+  ['Change the type of a field', 'zip'],
+  ['Make a field unique', 'mail'],
+])('%s: its lookup finds the rows of both releases, forward and back', async (title, field) => {
+  const recipe = await recipeOf(title)
+  const cluster = await LocalCluster.create({ protocol: 'raft' })
+  onTestFinished(() => cluster.close())
+  await using node = await createNode({ dataDir: join(cluster.root, 'data') })
+  const written: Row[] = []
+  function open(release: string, users: Any) {
+    const db: Any = openTables(node, { users })
+    async function add(): Promise<void> {
+      const n = written.push(rowOf(title, 'original', written.length)) - 1
+      await db.write(({ users }: Any) => users.set(`u${n}`, rowOf(title, release, n)))
+    }
+    return { db, add, [Symbol.asyncDispose]: () => db.close() }
+  }
+  /** Deploys `to`, with new indexes, beside `from`, and then rewrites the table. */
+  async function deploy(from: string, to: string, rewrite: string): Promise<void> {
+    const lookup = `${codeOf(title, 1)}\nreturn { find, users: typeof users === 'undefined' ? changed : users }`
+    const { find, users } = await evaluate(lookup, { changed: recipe[to] })
+    await using old = open(from, table(recipe[from].schema))
+    await old.add()
+    await using next = open(to, users)
+    const findsAll = async () => {
+      for (const { [field]: value } of written) {
+        const wanted = written.flatMap((row, n) => (row[field] === value ? `u${n}` : []))
+        expect([...(await find(next.db, value)).keys()].sort()).toEqual(wanted)
+      }
+    }
+    const count = () => next.db.read(({ users }: Any) => users.by[field].count())
+    await expect(count()).rejects.toThrow('allowIncomplete')
+    await next.add()
+    await old.add()
+    await findsAll()
+    await recipe[rewrite](next.db)
+    await findsAll()
+    await count()
+    // A rollback begins: the old release writes again.
+    await old.add()
+    await findsAll()
+    await next.db.close()
+    for (const { name } of await old.db.indexes()) await old.db.dropIndex('users', name)
+  }
+  await deploy('widened' in recipe ? 'widened' : 'original', 'changed', 'migrate')
+  if ('undo' in recipe) await deploy('changed', 'widened', 'undo')
+})
 
 it('the check before a deploy fails for duplicates, and adds no index', async () => {
   const cluster = await LocalCluster.create({ protocol: 'raft' })

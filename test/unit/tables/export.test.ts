@@ -110,7 +110,9 @@ it('gives the same stored keys after an import, and writes nothing in a second o
   )
   const { lines } = await exported(from.tables)
   expect((await imported(to.tables, lines)).totals).toMatchObject({ rows: 9, jobs: 4, crons: 1 })
-  expect(await to.dump()).toEqual(await from.dump())
+  // The tool has no schema, so it leaves the check of the index to the application.
+  const unchecked = (line: string) => line.replace('"ready"', '"ready","coverage":"unchecked"')
+  expect(await to.dump()).toEqual((await from.dump()).map(unchecked))
   expect(await to.dump()).toContain('mail~due/1970-01-01T00:00:00.007Z/mail/a 2')
   const { revision } = await to.tables.overview()
   expect((await imported(to.tables, lines)).unchanged).toBe(15)

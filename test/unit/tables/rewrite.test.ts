@@ -58,7 +58,8 @@ describe('rewrite', () => {
     expect([progress.length > 1, progress.at(-1)]).toEqual([true, 105])
     expect(await stored()).toMatchObject({ ...MIXED, d: { ...MIXED.d, email: 'd', plan: 'free' } })
     expect(await store.dump('~expiry/')).toEqual(timers)
-    expect(await db.read(({ users }) => users.by.plan.count({ equals: 'free' }))).toBe(101)
+    const free = { equals: 'free', allowIncomplete: true }
+    expect(await db.read(({ users }) => users.by.plan.count(free))).toBe(101)
     expect(await db.rewrite('users')).toMatchObject({ ...FOUND, changed: 0 })
   })
 
@@ -70,7 +71,9 @@ describe('rewrite', () => {
     await settle()
     expect(await store.dump()).toEqual(before)
     expect(await db.indexes()).toEqual([])
-    expect(await db.read(({ users }) => users.by.email.keyOf('a'))).toBe('a')
+    expect(await db.read(({ users }) => users.by.email.keyOf('a', { allowIncomplete: true }))).toBe(
+      'a',
+    )
   })
 
   it('changes each row once, also twice at once, and loses no write between its read and its commit', async () => {
@@ -173,7 +176,6 @@ describe('a row whose indexed field reads otherwise than it is stored', () => {
     })
     const db = store.open(layout)
     await expect.poll(() => warned).toEqual(WARNED)
-    await db.read(({ users }) => users.by.plan.count())
     expect((await db.verifyIndex('users', 'plan')).outdated).toEqual(['z'])
     expect(await old.verifyIndex('users', 'plan')).not.toHaveProperty('outdated')
     await db.rewrite('users')
