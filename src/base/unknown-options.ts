@@ -1,29 +1,28 @@
-/** Warns about unknown options. Rejecting them would break existing applications. */
+/** Rejects unknown options. Ignoring a misspelt one, such as `once`, could apply a write twice. */
 
-const WARNINGS_MAX = 100
-
-/** Warns about a call's unknown options. `shown` overrides the call's name in the warning. */
+/** Throws if a call has an unknown option. `shown` overrides the call's name in the error. */
 export type OptionCheck<Call> = (call: Call, options: unknown, shown?: string) => void
 
-/** Returns a check that warns once per unknown option. `all` has each call's valid options. */
+/**
+ * Returns a check that throws the result of `errorOf`. `all` has each call's valid options. An option
+ * whose value is undefined counts as absent.
+ */
 export function unknownOptions<Call extends string>(
   all: Readonly<Record<Call, readonly string[]>>,
-  warn: (text: string) => void,
+  errorOf: (text: string) => Error,
   isExempt: (name: string, options: object) => boolean = () => false,
 ): OptionCheck<Call> {
-  const warned = new Set<string>()
   return (call, options, shown = call) => {
     if (options === undefined || options === null) return
     const known = all[call]
     // A method without options may be passed as a callback, as in `keys.map(rows.get)`.
     if (known.length === 0 && options.constructor?.name !== 'Object') return
-    for (const name of typeof options === 'object' ? Object.keys(options) : [null]) {
-      if (name !== null && (known.includes(name) || isExempt(name, options))) continue
-      const what = name === null ? 'options that are not an object' : `the unknown option "${name}"`
-      const text = `${shown} ignores ${what}. Valid options: ${known.join(', ') || 'none'}`
-      if (warned.has(text) || warned.size === WARNINGS_MAX) continue
-      warned.add(text)
-      warn(text)
+    const invalid = (what: string): Error =>
+      errorOf(`${shown} has ${what}. Valid options: ${known.join(', ') || 'none'}`)
+    if (typeof options !== 'object') throw invalid('options that are not an object')
+    for (const name of Object.keys(options)) {
+      if (known.includes(name) || Reflect.get(options, name) === undefined) continue
+      if (!isExempt(name, options)) throw invalid(`the unknown option "${name}"`)
     }
   }
 }

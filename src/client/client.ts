@@ -278,7 +278,7 @@ export class Client {
   }
 
   /** Returns the status of the node at `endpoint`. */
-  status(endpoint: string, options: CallTimeout = {}): Promise<StatusResponse> {
+  async status(endpoint: string, options: CallTimeout = {}): Promise<StatusResponse> {
     checkOptions('status', options)
     return this.#ask(endpoint, STATUS, {}, options)
   }
@@ -287,7 +287,7 @@ export class Client {
    * Reports what keeps the node at `endpoint` from logging users in: it has no quorum, belongs to no
    * cluster, or has too many logins. Unlike `status`, it needs no login.
    */
-  diagnose(endpoint: string, options: CallTimeout = {}): Promise<DiagnoseResponse> {
+  async diagnose(endpoint: string, options: CallTimeout = {}): Promise<DiagnoseResponse> {
     checkOptions('diagnose', options)
     return this.#ask(endpoint, DIAGNOSE, {}, options)
   }

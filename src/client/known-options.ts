@@ -1,7 +1,8 @@
-/** The option names that each client call accepts, for warnings about unknown options. */
+/** The option names that each client call accepts. */
 
 import { unknownOptions } from '../base/unknown-options.js'
 import type { CallTimeout } from './client.js'
+import { ClientError } from './errors.js'
 import type { InternalCallOptions } from './etcd/calls.js'
 
 const CALL = ['timeoutMs', 'signal']
@@ -69,24 +70,16 @@ const OWN: Record<Exclude<keyof InternalCallOptions, keyof CallTimeout>, true> =
   uploadMsMax: true,
 }
 
-/**
- * One checker serves the whole process, so that each warning appears once even if an application
- * creates a client per request.
- */
-const check = unknownOptions(
-  KNOWN,
-  (text) => process.emitWarning(`client: ${text}`, 'QuorateWarning'),
-  isExempt,
-)
+const check = unknownOptions(KNOWN, (text) => new ClientError('InvalidRequest', text), isExempt)
 
 function isExempt(name: string, options: object): boolean {
-  if (Reflect.get(options, name) === undefined || Object.hasOwn(OWN, name)) return true
+  if (Object.hasOwn(OWN, name)) return true
   // Accept both timeouts together, because one options object may configure both clients.
   const timeouts = ['commandTimeoutMs', 'requestTimeoutMs']
   return timeouts.includes(name) && timeouts.every((one) => one in options)
 }
 
-/** Warns once about each option that this kind of call does not accept. */
+/** Throws ClientError for an option that this kind of call does not accept. */
 export function checkOptions(
   call: string,
   options: unknown,

@@ -103,7 +103,7 @@ export function embed(node: RunningNode, options: NodeOptions | SoleNodeOptions)
     close,
     [Symbol.asyncDispose]: close,
   }
-  addOptionChecks(embedded, options.log)
+  addOptionChecks(embedded)
   return embedded
 }
 

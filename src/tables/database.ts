@@ -92,7 +92,12 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
 
   write<R>(change: (tx: api.Tx<L>) => R | Promise<R>, options: api.WriteOptions = {}): Promise<R> {
     if (isNested()) return refuseNested('write')
-    this.#checkOptions('write', options)
+    // Reject instead of throwing. An async function would slow down every write.
+    try {
+      this.#checkOptions('write', options)
+    } catch (error) {
+      return Promise.reject(error)
+    }
     this.keeper.endTrial()
     this.engine.counters.writes++
     return traceWrite(this.#prefix, change, (traced) => this.#write(traced, options))
@@ -109,7 +114,10 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
     )
   }
 
-  read<R>(query: (view: api.View<L>) => R | Promise<R>, options?: api.ReadOptions): Promise<R> {
+  async read<R>(
+    query: (view: api.View<L>) => R | Promise<R>,
+    options?: api.ReadOptions,
+  ): Promise<R> {
     if (isNested()) return refuseNested('read')
     this.#checkOptions('read', options)
     return this.engine.read(this.#readOnly(query), options)
@@ -183,13 +191,13 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
     ])
   }
 
-  dropIndex(table: string, name: string, options?: api.CallOptions): Promise<boolean> {
+  async dropIndex(table: string, name: string, options?: api.CallOptions): Promise<boolean> {
     if (isNested()) return refuseNested('dropIndex')
     this.#checkOptions('dropIndex', options)
     return setIndexStateAndWait(this.engine, { table, name }, 'dropping', options)
   }
 
-  verifyIndex(table: string, name: string, options?: VerifyOptions): Promise<IndexReport> {
+  async verifyIndex(table: string, name: string, options?: VerifyOptions): Promise<IndexReport> {
     if (isNested()) return refuseNested('verifyIndex')
     this.#checkOptions('verifyIndex', options)
     return verifyIndex(this.engine, { table, name, schema: this.#layout[table]?.schema }, options)
@@ -241,7 +249,7 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
     return worker
   }
 
-  crons(options?: api.ReadOptions): Promise<ListedCron[]> {
+  async crons(options?: api.ReadOptions): Promise<ListedCron[]> {
     if (isNested()) return refuseNested('crons')
     this.#checkOptions('crons', options)
     const list = (transaction: Transaction) => listCrons(transaction, this.now())
@@ -254,13 +262,13 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
     })
   }
 
-  removeCron(name: string, options?: api.CallOptions): Promise<boolean> {
+  async removeCron(name: string, options?: api.CallOptions): Promise<boolean> {
     if (isNested()) return refuseNested('removeCron')
     this.#checkOptions('removeCron', options)
     return this.engine.write((transaction) => removeCron(transaction, cronPathOf(name)), options)
   }
 
-  metrics(options?: api.CallOptions): Promise<string> {
+  async metrics(options?: api.CallOptions): Promise<string> {
     if (isNested()) return refuseNested('metrics')
     this.#checkOptions('metrics', options)
     const queues = Object.keys(this.#layout).filter((name) => this.#layout[name]?.kind === 'queue')
@@ -351,7 +359,7 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
 
   /**
    * Returns the grace period for `close`. If `close` is used as an event listener, `options` is a
-   * signal name or an event, which must not cause a warning.
+   * signal name or an event, which must not be rejected.
    */
   #graceMsOf(options: api.CloseOptions | undefined): number {
     if (options?.constructor?.name === 'Object') this.#checkOptions('close', options)

@@ -203,7 +203,7 @@ class OpenedDatabase<L extends api.Layout> extends Database<L> implements Opened
     }
   }
 
-  open(options?: unknown): Promise<void> {
+  async open(options?: unknown): Promise<void> {
     optionCheck()('open', options)
     return this.#opener.open()
   }

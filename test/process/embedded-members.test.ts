@@ -166,15 +166,17 @@ it('PBFT replicas sign for a fifth one, and for a removal', async () => {
   await removal(back)
 })
 
-it('warns of unknown options, and checks the others by the rows of serve', async () => {
+it('rejects unknown options, and checks the others by the rows of serve', async () => {
   const { start } = await embedded(1)
   const warnings: string[] = []
   const log = { ...SILENT, warn: (_: object, text: string) => void warnings.push(text) }
-  const odd = { log, electionTimeoutMs: 1, limits: { snapshotCount: 1, keepEntries: 2e8 } }
-  await start('n1', odd)
-  expect(warnings.slice(0, 3)).toEqual([
-    expect.stringContaining('did you mean timing.electionTimeoutMs?'),
-    expect.stringContaining('did you mean limits.snapshotEntries?'),
+  for (const [odd, meant] of [
+    [{ log, electionTimeoutMs: 1 }, 'timing.electionTimeoutMs'],
+    [{ limits: { snapshotCount: 1, keepEntries: 1 } }, 'limits.snapshotEntries'],
+  ] as const)
+    await expect(start('n1', odd)).rejects.toThrow(`did you mean ${meant}?`)
+  await start('n1', { log, limits: { keepEntries: 2e8 }, ...{ odd: undefined } })
+  expect(warnings.slice(0, 1)).toEqual([
     expect.stringContaining('limits.keepEntries: expected a whole number'),
   ])
   for (const option of ['forceNewCluster', 'dashboard', 'stateCheckMs', 'joinToken'])

@@ -179,7 +179,7 @@ export class EtcdClient {
   }
 
   /** Grants a lease and keeps it alive. `ttl` in seconds. */
-  lease(ttl: number, options: LeaseOptions = {}): Promise<Lease> {
+  async lease(ttl: number, options: LeaseOptions = {}): Promise<Lease> {
     checkOptions('lease', options, 'lease')
     return grantLease(this.#calls, ttl, options)
   }
@@ -266,7 +266,7 @@ export class EtcdClient {
   }
 
   /** Lists the ids of all leases. */
-  leases(options: CallTimeout = {}): Promise<LeaseLeasesResponse> {
+  async leases(options: CallTimeout = {}): Promise<LeaseLeasesResponse> {
     checkOptions('leases', options)
     return this.#calls.unary(methods.LEASE_LEASES, {}, callOf('read', options))
   }
@@ -274,7 +274,7 @@ export class EtcdClient {
   // Calls that manage the cluster's members.
 
   /** Lists the members. With `linearizable: false` it works without a leader. */
-  memberList(
+  async memberList(
     options: { readonly linearizable?: boolean } & CallTimeout = {},
   ): Promise<MemberListResponse> {
     checkOptions('memberList', options, 'memberList')
@@ -283,7 +283,7 @@ export class EtcdClient {
   }
 
   /** Adds a member, which then has to be started. A learner has no vote until it is promoted. */
-  memberAdd(
+  async memberAdd(
     member: {
       readonly peerURLs: string[]
       readonly isLearner: boolean
@@ -295,13 +295,13 @@ export class EtcdClient {
   }
 
   /** Removes a member. `id` is decimal, as `memberList` returns it. */
-  memberRemove(id: string, options: CallTimeout = {}): Promise<MemberRemoveResponse> {
+  async memberRemove(id: string, options: CallTimeout = {}): Promise<MemberRemoveResponse> {
     checkOptions('memberRemove', options)
     return this.#calls.unary(methods.MEMBER_REMOVE, { ID: id }, callOf('write', options))
   }
 
   /** Changes the URLs at which the other members reach a member. */
-  memberUpdate(
+  async memberUpdate(
     id: string,
     peerURLs: string[],
     options: CallTimeout = {},
@@ -311,13 +311,13 @@ export class EtcdClient {
   }
 
   /** Gives a learner a vote. Fails until it has caught up with the leader. */
-  memberPromote(id: string, options: CallTimeout = {}): Promise<MemberPromoteResponse> {
+  async memberPromote(id: string, options: CallTimeout = {}): Promise<MemberPromoteResponse> {
     checkOptions('memberPromote', options)
     return this.#calls.unary(methods.MEMBER_PROMOTE, { ID: id }, callOf('write', options))
   }
 
   /** Lists the active alarms, such as NOSPACE. */
-  alarms(options: CallTimeout = {}): Promise<AlarmResponse> {
+  async alarms(options: CallTimeout = {}): Promise<AlarmResponse> {
     checkOptions('alarms', options)
     return this.#calls.unary(
       methods.ALARM,
@@ -341,25 +341,25 @@ export class EtcdClient {
   // Calls that manage users and roles.
 
   /** Enables authentication. A user with the role `root` must exist: see docs/users.md. */
-  authEnable(options: CallTimeout = {}): Promise<AuthEnableResponse> {
+  async authEnable(options: CallTimeout = {}): Promise<AuthEnableResponse> {
     checkOptions('authEnable', options)
     return this.#calls.unary(methods.AUTH_ENABLE, {}, callOf('write', options))
   }
 
   /** Disables authentication. Users and roles are kept. */
-  authDisable(options: CallTimeout = {}): Promise<AuthDisableResponse> {
+  async authDisable(options: CallTimeout = {}): Promise<AuthDisableResponse> {
     checkOptions('authDisable', options)
     return this.#calls.unary(methods.AUTH_DISABLE, {}, callOf('write', options))
   }
 
   /** Reports whether authentication is enabled. */
-  authStatus(options: CallTimeout = {}): Promise<AuthStatusResponse> {
+  async authStatus(options: CallTimeout = {}): Promise<AuthStatusResponse> {
     checkOptions('authStatus', options)
     return this.#calls.unary(methods.AUTH_STATUS, {}, callOf('read', options))
   }
 
   /** Adds a user. Without a password the user can authenticate only by certificate. */
-  userAdd(
+  async userAdd(
     name: string,
     password: string | null,
     options: CallTimeout = {},
@@ -371,25 +371,25 @@ export class EtcdClient {
   }
 
   /** Returns the roles of a user. */
-  userGet(name: string, options: CallTimeout = {}): Promise<AuthUserGetResponse> {
+  async userGet(name: string, options: CallTimeout = {}): Promise<AuthUserGetResponse> {
     checkOptions('userGet', options)
     return this.#calls.unary(methods.USER_GET, { name }, callOf('read', options))
   }
 
   /** Lists the names of all users. */
-  userList(options: CallTimeout = {}): Promise<AuthUserListResponse> {
+  async userList(options: CallTimeout = {}): Promise<AuthUserListResponse> {
     checkOptions('userList', options)
     return this.#calls.unary(methods.USER_LIST, {}, callOf('read', options))
   }
 
   /** Deletes a user. */
-  userDelete(name: string, options: CallTimeout = {}): Promise<AuthUserDeleteResponse> {
+  async userDelete(name: string, options: CallTimeout = {}): Promise<AuthUserDeleteResponse> {
     checkOptions('userDelete', options)
     return this.#calls.unary(methods.USER_DELETE, { name }, callOf('write', options))
   }
 
   /** Gives a user a new password. */
-  userChangePassword(
+  async userChangePassword(
     name: string,
     password: string,
     options: CallTimeout = {},
@@ -400,7 +400,7 @@ export class EtcdClient {
   }
 
   /** Gives a role to a user. */
-  userGrantRole(
+  async userGrantRole(
     user: string,
     role: string,
     options: CallTimeout = {},
@@ -410,7 +410,7 @@ export class EtcdClient {
   }
 
   /** Takes a role away from a user. */
-  userRevokeRole(
+  async userRevokeRole(
     name: string,
     role: string,
     options: CallTimeout = {},
@@ -420,31 +420,31 @@ export class EtcdClient {
   }
 
   /** Adds a role without permissions. */
-  roleAdd(name: string, options: CallTimeout = {}): Promise<AuthRoleAddResponse> {
+  async roleAdd(name: string, options: CallTimeout = {}): Promise<AuthRoleAddResponse> {
     checkOptions('roleAdd', options)
     return this.#calls.unary(methods.ROLE_ADD, { name }, callOf('write', options))
   }
 
   /** Returns the permissions of a role. */
-  roleGet(role: string, options: CallTimeout = {}): Promise<AuthRoleGetResponse> {
+  async roleGet(role: string, options: CallTimeout = {}): Promise<AuthRoleGetResponse> {
     checkOptions('roleGet', options)
     return this.#calls.unary(methods.ROLE_GET, { role }, callOf('read', options))
   }
 
   /** Lists the names of all roles. */
-  roleList(options: CallTimeout = {}): Promise<AuthRoleListResponse> {
+  async roleList(options: CallTimeout = {}): Promise<AuthRoleListResponse> {
     checkOptions('roleList', options)
     return this.#calls.unary(methods.ROLE_LIST, {}, callOf('read', options))
   }
 
   /** Deletes a role, and takes it away from its users. */
-  roleDelete(role: string, options: CallTimeout = {}): Promise<AuthRoleDeleteResponse> {
+  async roleDelete(role: string, options: CallTimeout = {}): Promise<AuthRoleDeleteResponse> {
     checkOptions('roleDelete', options)
     return this.#calls.unary(methods.ROLE_DELETE, { role }, callOf('write', options))
   }
 
   /** Lets a role read (`permType` 0), write (1) or do both (2) with a key or a range of keys. */
-  roleGrantPermission(
+  async roleGrantPermission(
     name: string,
     perm: Permission,
     options: CallTimeout = {},
@@ -458,7 +458,7 @@ export class EtcdClient {
   }
 
   /** Takes away a role's permission for exactly this key or range. */
-  roleRevokePermission(
+  async roleRevokePermission(
     role: string,
     range: Pick<Permission, 'key' | 'rangeEnd'>,
     options: CallTimeout = {},
@@ -472,7 +472,7 @@ export class EtcdClient {
   // Requests to the member at `endpoint`.
 
   /** Returns one member's version, leader, term, indices and size of the store. */
-  status(endpoint: string, options: CallTimeout = {}): Promise<StatusResponse> {
+  async status(endpoint: string, options: CallTimeout = {}): Promise<StatusResponse> {
     checkOptions('status', options)
     return this.#ask(endpoint, methods.STATUS, {}, options)
   }
@@ -487,7 +487,7 @@ export class EtcdClient {
    * Returns one member's hash of its keys and their history up to `revision`, by default the
    * newest.
    */
-  hashKv(endpoint: string, revision = 0, options: CallTimeout = {}): Promise<HashKVResponse> {
+  async hashKv(endpoint: string, revision = 0, options: CallTimeout = {}): Promise<HashKVResponse> {
     checkOptions('hashKv', options)
     return this.#ask(endpoint, methods.HASH_KV, { revision }, options)
   }

@@ -41,7 +41,7 @@ export class Leadership {
   }
 
   /** Changes the value that observers see. Throws `LeaseLost` if the leadership is lost. */
-  proclaim(value: Bytes, options: Pick<CallTimeout, 'signal'> = {}): Promise<void> {
+  async proclaim(value: Bytes, options: Pick<CallTimeout, 'signal'> = {}): Promise<void> {
     checkOptions('proclaim', options, 'signal')
     const { signal } = options
     const { place, lease } = this.#held

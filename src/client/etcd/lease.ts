@@ -128,7 +128,7 @@ export class Lease {
   }
 
   /** Returns the remaining seconds (-1 if the lease is unknown) and, with `keys`, its keys. */
-  timeToLive(
+  async timeToLive(
     options: { readonly keys?: boolean } & CallTimeout = {},
   ): Promise<LeaseTimeToLiveResponse> {
     checkOptions('timeToLive', options, 'timeToLive')

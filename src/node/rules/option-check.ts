@@ -54,15 +54,22 @@ export function warnApplication(log: Log | undefined, text: string): void {
   else log.warn({}, text)
 }
 
-/** Checks the options of `createNode`. Returns warnings, or throws NodeError for a bad value. */
+/** Throws NodeError if `createNode` lacks one of these options. */
+export function rejectUnknownOptions(options: object): void {
+  for (const [option, value] of flattened(options)) {
+    if (value === undefined) continue
+    if (option === 'pbft.frontDoorKeyFile')
+      throw new NodeError(USAGE, `${option}: renamed to pbft.clientKeyFile`)
+    if (!KNOWN.includes(option)) throw new NodeError(USAGE, unknown(option))
+  }
+}
+
+/** Checks the options of `createNode`. Returns warnings, or throws NodeError for a bad option. */
 export function checkOptions(options: object): string[] {
+  rejectUnknownOptions(options)
   const warnings: string[] = []
   for (const [option, value] of flattened(options)) {
     if (value === undefined) continue
-    // A warning is not enough: the replica would start, and then reject every command.
-    if (option === 'pbft.frontDoorKeyFile')
-      throw new NodeError(USAGE, `${option}: renamed to pbft.clientKeyFile`)
-    if (!KNOWN.includes(option)) warnings.push(unknown(option))
     const accepts = CHECKED.find((row) => row.option === option)?.accepts
     if (accepts === undefined || value === null) continue
     const invalid = unmet(accepts, value)
@@ -87,7 +94,7 @@ function flattened(options: object): [string, unknown][] {
 }
 
 /**
- * Returns the warning for an unknown option. It suggests an option of the same name in another
+ * Returns the message for an unknown option. It suggests an option of the same name in another
  * section, or the option that corresponds to a flag of that name.
  */
 function unknown(option: string): string {
@@ -96,7 +103,7 @@ function unknown(option: string): string {
     KNOWN.find((known) => letters(known) === letters(option)) ??
     SERVE_OPTIONS.find(({ flag }) => letters(flag) === letters(option))?.option
   const hint = meant === undefined ? '' : `; did you mean ${meant}?`
-  return `the option ${option} is unknown, and has no effect${hint}`
+  return `the option ${option} is unknown${hint}`
 }
 
 /** Returns a description of the valid values, or null if the value is valid. */

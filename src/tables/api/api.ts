@@ -99,8 +99,8 @@ export type Layout = Readonly<Record<string, Table<unknown, Key> | Queue<unknown
 export interface Range<Bound> {
   /** Selects this value, or the tuples that start with these parts. `undefined` is rejected. */
   readonly equals?: Bound
-  /** Selects the keys that start with this string, or the tuples that start with these parts. */
-  readonly prefix?: Bound | undefined
+  /** Selects the keys that start with this string or these parts. `undefined` is rejected. */
+  readonly prefix?: Bound
   /** Selects keys greater than this bound. `reverse` does not change the meaning of any bound. */
   readonly gt?: Bound | undefined
   /** Selects keys greater than or equal to this bound. */
@@ -118,8 +118,8 @@ export type Start<Parts> = Parts extends readonly [infer First, ...infer Rest]
 
 /** A range of a table whose keys have the type `K`. */
 export interface KeyRange<K> extends Omit<Range<K | Start<K>>, 'prefix'> {
-  /** Selects the keys that start with this string, or the tuples that start with these parts. */
-  readonly prefix?: Key | undefined
+  /** Selects the keys that start with this string or these parts. `undefined` is rejected. */
+  readonly prefix?: Key
 }
 
 /** Which rows `list` returns. */

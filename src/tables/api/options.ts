@@ -1,5 +1,6 @@
-/** The valid option names of each call, for warnings about unknown options. */
+/** The valid option names of each call. */
 import { type OptionCheck, unknownOptions } from '../../base/unknown-options.js'
+import { TablesError } from './errors.js'
 
 const ATTEMPTS = ['attempts', 'claimMs', 'timeoutMs', 'backoffMs', 'jitter', 'deadTtlMs']
 const RANGE = ['equals', 'prefix', 'gt', 'gte', 'lt', 'lte']
@@ -34,9 +35,7 @@ const KNOWN = {
 
 export type CheckOptions = OptionCheck<keyof typeof KNOWN>
 
-/** Returns a check that warns once per unknown option. `hint` is appended to each warning. */
+/** Returns a check that rejects unknown options. `hint` is appended to its error. */
 export function optionCheck(hint = ''): CheckOptions {
-  return unknownOptions(KNOWN, (text) =>
-    process.emitWarning(`tables: ${text}${hint}`, 'QuorateWarning'),
-  )
+  return unknownOptions(KNOWN, (text) => new TablesError('Invalid', text + hint))
 }

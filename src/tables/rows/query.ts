@@ -34,6 +34,8 @@ export function checkQuery(table: string, query: unknown): string[] {
     if (values.length === 0 || values.includes(undefined))
       throw invalid(`\`equals\` needs a value, got ${inspect(query.equals, SHOWN)}`)
   }
+  if ('prefix' in query && query.prefix === undefined)
+    throw invalid('`prefix` needs a value, got undefined: omit it to select all rows')
   const unknown = Object.keys(query).filter((name) => !OPTIONS.includes(name))
   const word = unknown.find((name) => isCondition(query, name))
   if (word !== undefined)

@@ -121,7 +121,9 @@ async function digestOf({ client }) {
   for await (const { kvs } of client.rangeStream('/tables/', { prefix: true, timeoutMs: 300_000 }))
     for (const { key, value } of kvs) {
       if (HISTORY.test(Buffer.from(key).toString())) continue
-      hash.update(`${key.length} ${value.length} `).update(key).update(value)
+      // An import leaves the check of its indexes to an application with a schema.
+      const text = Buffer.from(value).toString('latin1').replaceAll(',"coverage":"unchecked"', '')
+      hash.update(`${key.length} ${text.length} `).update(key).update(text, 'latin1')
       keys++
     }
   return { keys, digest: hash.digest('hex') }

@@ -3,7 +3,8 @@ import { Client, compare, type KeyValue, op, Txn } from '../../../src/client/ind
 import { clientsOf, etcdClients, KINDS } from './both.js'
 
 const keysOf = (kvs: readonly KeyValue[]) => kvs.map(({ key }) => String(key))
-const ALL = { prefix: true, prevKv: true }
+const ALL = { prefix: true }
+const ALL_WITH_PREVIOUS = { ...ALL, prevKv: true }
 const OUTSIDE = ['a', 'p/', 'p0', 'z']
 
 it.each(KINDS)('a client of %s with a prefix reaches only its own keys', async (kind) => {
@@ -21,7 +22,7 @@ it.each(KINDS)('a client of %s with a prefix reaches only its own keys', async (
   const txn = own instanceof Client ? new Txn((request) => own.txn(request)) : own.txn()
   const inner = txn
     .if(compare.version('z', '>', 0))
-    .failure(op.put('a', 'v', { prevKv: true }), op.get('b'), op.delete('c', ALL))
+    .failure(op.put('a', 'v', { prevKv: true }), op.get('b'), op.delete('c', ALL_WITH_PREVIOUS))
   const done = await txn
     .if(compare.value('', '=', 'inside', ALL))
     .success(op.txn(inner))
@@ -32,7 +33,9 @@ it.each(KINDS)('a client of %s with a prefix reaches only its own keys', async (
   )
   expect(returned).toEqual(['a', 'b', 'c'])
 
-  const deleted = await (own instanceof Client ? own.del('', ALL) : own.delete('', ALL))
+  const deleted = await (own instanceof Client
+    ? own.del('', ALL_WITH_PREVIOUS)
+    : own.delete('', ALL_WITH_PREVIOUS))
   expect(keysOf(deleted.prevKvs)).toEqual(['a', 'b'])
   expect(keysOf((await whole.range('', ALL)).kvs)).toEqual(OUTSIDE)
 })
@@ -41,7 +44,10 @@ it('watches, leases, locks and elections are within the prefix', async () => {
   const open = await etcdClients()
   const [whole, own] = [open(), open({ keyPrefix: 'p/' })]
   await own.put('k', 'old')
-  const watches = [own.watch('', ALL), own.watch('', { rangeEnd: '\0', prevKv: true })]
+  const watches = [
+    own.watch('', ALL_WITH_PREVIOUS),
+    own.watch('', { rangeEnd: '\0', prevKv: true }),
+  ]
   for (const watch of watches) await watch.created
   const lease = await own.lease(600)
   for (const key of [...OUTSIDE, 'p/k']) await whole.put(key, 'v', { lease: lease.id })

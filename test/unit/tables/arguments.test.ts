@@ -1,5 +1,5 @@
 /** Arguments that the types forbid, as a program without types passes them. */
-import { expect, it, onTestFinished, vi } from 'vitest'
+import { expect, it } from 'vitest'
 import { openTables, queue, type Tx, table, testTables } from '../../../src/tables/index.js'
 import { upTo } from '../../support/tables-contract.js'
 import { deferred, SharedStore } from './support.js'
@@ -53,22 +53,24 @@ it('refuses `read` and `finish` in the function of another call', async () => {
   expect(String(await outer.promise)).toMatch('`finish` was called inside another transaction')
 })
 
-it('warns of a number in the place of options, but not of known ones or of a signal name', async () => {
-  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
-  onTestFinished(() => warn.mockRestore())
+it('rejects a number in the place of options, but not a signal name or an undefined option', async () => {
   const db = open()
-  await db.write(({ rows }) => rows.set('k', 0, { ttlMs: 1_000 }), { timeoutMs: 60_000 })
-  await db.write(({ rows }) => rows.set('k', 0, bad(1_000)))
+  await db.write(({ rows }) => rows.set('k', 0, { ttlMs: 1_000 }), bad({ odd: undefined }))
+  await db.write(({ rows }) => Promise.all(['k'].map(rows.get)))
+  await expect(db.write(({ rows }) => rows.set('k', 0, bad(1_000)))).rejects.toThrow(
+    'set has options that are not an object',
+  )
   await db.close(bad('SIGTERM'))
-  const warnings = warn.mock.calls.map(([text]) => text)
-  expect(warnings).toEqual([expect.stringContaining('set ignores options that are not an object')])
 })
 
 const ODD = bad({ odd: 1 })
 const untyped = (call: unknown) => call as (...values: unknown[]) => unknown
 
 it.each<[string, () => unknown]>([
-  ['queue', () => untyped(queue)(undefined, ODD)],
+  ['queue', async () => untyped(queue)(undefined, ODD)],
+  ['write', () => write(() => {}, ODD)],
+  ['read', () => open().read(() => {}, ODD)],
+  ['verifyIndex', () => open().verifyIndex('rows', 'none', ODD)],
   ['indexes', () => open().indexes(ODD)],
   ['dropIndex', () => open().dropIndex('rows', 'none', ODD)],
   ['crons', () => open().crons(ODD)],
@@ -81,14 +83,12 @@ it.each<[string, () => unknown]>([
   ['delete', () => write(({ rows }) => untyped(rows.delete)('k', ODD))],
   ['retry', () => write(({ jobs }) => untyped(jobs.retry)('k', ODD))],
   ['cancel', () => write(({ jobs }) => untyped(jobs.cancel)('k', ODD))],
-])('%s warns of an unknown option', async (name, call) => {
-  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
-  onTestFinished(() => warn.mockRestore())
-  await call()
-  expect(warn.mock.calls.map(([text]) => text)).toEqual([
-    expect.stringContaining(`${name} ignores the unknown option "odd"`),
-  ])
-})
+])('%s rejects an unknown option', (name, call) =>
+  expect(call()).rejects.toMatchObject({
+    kind: 'Invalid',
+    message: expect.stringContaining(`${name} has the unknown option "odd"`),
+  }),
+)
 
 it.each([
   [{ prefix: 'b', after: 'a' }, ['b1', 'b2']],

@@ -1,7 +1,7 @@
 /** A mistake of a program is refused before it has an effect, and work comes in slices. */
 import { subtle } from 'node:crypto'
 import { getEventListeners } from 'node:events'
-import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { z } from 'zod'
 import { ClientError } from '../../../src/client/index.js'
 import { queue, type Tx, table, testTables } from '../../../src/tables/index.js'
@@ -113,22 +113,21 @@ it('adds one listener to a signal that many calls share', async () => {
   await db.close()
 })
 
-it('warns once of each unknown option', async () => {
-  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
-  onTestFinished(() => warn.mockRestore())
+it('a call with an unknown option has no effect', async () => {
   const db = testTables(layout)
   const unknown = (name: string): object => ({ [name]: 1 })
-  db.work('jobs', () => {}, unknown('retries'))
-  for (const _ of upTo(2))
-    await db.write(({ rows, jobs }) => {
-      rows.set(0, 0, unknown('ttl'))
-      jobs.add(0, unknown('delay'))
-      return rows.list(unknown('offset'))
-    }, unknown('timeout'))
-  await db.read(() => {}, new AbortController())
-  await db.close(unknown('grace'))
-  const names = warn.mock.calls.map(([text]) => /"(.*)"/.exec(String(text))?.[1])
-  expect(names).toEqual(['retries', 'timeout', 'ttl', 'delay', 'offset', 'grace'])
+  expect(() => db.work('jobs', () => {}, unknown('retries'))).toThrow('"retries"')
+  await expect(db.write(({ rows }) => rows.set(0, 0), unknown('onse'))).rejects.toThrow('"onse"')
+  await expect(db.write(({ rows }) => rows.set(0, 0, unknown('ttl')))).rejects.toThrow('"ttl"')
+  await expect(db.write(({ jobs }) => jobs.add(0, unknown('delay')))).rejects.toThrow('"delay"')
+  await expect(db.read(({ rows }) => rows.list(unknown('offset')))).rejects.toThrow('"offset"')
+  await expect(db.close(unknown('grace'))).rejects.toThrow('"grace"')
+  const stored = db.read(
+    ({ rows, jobs }) => Promise.all([rows.count(), jobs.counts()]),
+    new AbortController(),
+  )
+  expect(await stored).toMatchObject([0, { waiting: 0 }])
+  await db.close()
 })
 
 it.each(['return', 'throw'] as const)('ends a watch that waits by `%s`', async (end) => {

@@ -47,7 +47,7 @@ it.each<[unknown, number]>([
   [{ equals: ['ada', 0] }, 1],
   [{ equals: 'ada', gt: ['ada', 0] }, 1],
   [{ equals: 'ada', prefix: 'b' }, 0],
-  [{ prefix: undefined, after: null, cache: true }, 8],
+  [{ gt: undefined, cache: undefined }, 8],
   [{ filter: undefined, where: undefined, equals: 'ada' }, 2],
   [new Paging(), 4],
 ])('%o selects %d rows in each call', async (query, count) => {
@@ -62,6 +62,8 @@ it.each<[unknown, RegExp]>([
   [null, /a query must be an object/],
   [new Date(0), /a query must be an object/],
   [{ equals: undefined }, /needs a value/],
+  [{ prefix: undefined }, /`prefix` needs a value/],
+  [{ cache: true }, /the unknown option "cache"/],
   [{ equals: [undefined] }, /needs a value/],
   [{ equals: [] }, /needs a value/],
   [{ equals: null }, /null/],
@@ -81,6 +83,14 @@ it('clears what is equal, and knows fields without a schema', async () => {
   await expect(db.read(({ plain }) => plain.list({ color: 'blue' } as never))).rejects.toThrow(
     '"color"',
   )
+})
+
+it('lists the first page after null', async () => {
+  const { db } = await filled()
+  const lists = await db.read(({ notes }) =>
+    Promise.all([notes.list({ after: null }), notes.by.owner.list({ after: null })]),
+  )
+  expect(lists.map(({ length }) => length)).toEqual([8, 8])
 })
 
 it('lists jobs after null, and by no condition', async () => {
