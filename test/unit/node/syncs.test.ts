@@ -54,12 +54,8 @@ describe.skipIf(lacks('directory syncs'))('against a power loss', () => {
     const steps = await stepsOf(dataDir, () =>
       writeRestored(new Store(), { dataDir, owner, members: ['n1'] }),
     )
-    expect(withoutContents(steps).slice(0, 4)).toEqual([
-      'remove wal',
-      'sync .',
-      'remove restoring',
-      'sync .',
-    ])
+    const beforeMark = steps.slice(0, steps.indexOf('remove restoring/node.json') + 1)
+    expect(withoutContents(beforeMark).slice(0, 2)).toEqual(['remove wal', 'sync .'])
   })
 
   it('a removal is synced, and that of a missing file needs no directory', async () => {

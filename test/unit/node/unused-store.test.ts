@@ -36,7 +36,9 @@ describe('a store without application data', { tags: 'slow' }, () => {
     await run({ dataDir })
     expect(await run({ dataDir, ...own }, 'new')).toEqual(['archived', 'new'])
     const former = readdirSync(dataDir).find((name) => name.startsWith('former-'))
-    expect(await run({ dataDir: join(dataDir, former!) })).toEqual([])
+    const moved = folderWith()
+    cpSync(join(dataDir, former!), moved, { recursive: true })
+    expect(await run({ dataDir: moved })).toEqual([])
     expect(await run({ dataDir: folderWith(), ...own })).toEqual(['archived', 'new'])
   })
 
