@@ -79,7 +79,8 @@ export class Journal implements StoreFollower {
   /** The lease and user changes made by the log entry that is being applied. */
   #noted: RecordedChange[] = []
   #pinned = 0
-  #raise: RecordedRaise | null = null
+  /** The raises since the last snapshot, oldest first: one for each restore or forced cluster. */
+  #raises: RecordedRaise[] = []
   readonly #clock: Pick<Clock, 'now' | 'wall'>
   readonly #replayedThrough: number
 
@@ -110,7 +111,7 @@ export class Journal implements StoreFollower {
       this.#note(ttl === null ? { type: 'End', id } : { type: 'Grant', id, ttl })
     this.#pinned = store.compactRevision
     store.pin(this.#pinned)
-    this.#raise = null
+    this.#raises = []
     this.clear()
   }
 
@@ -122,20 +123,22 @@ export class Journal implements StoreFollower {
   raised(from: number, index: number): void {
     const state = new FrozenStore(this.store)
     state.close()
-    this.#raise = { from, to: { ...this.state, index }, state }
+    this.#raises.push({ from, to: { ...this.state, index }, state })
     this.#open = null
   }
 
-  /** Returns the raise between this restore point and the store's current state, or null. */
+  /** Returns the first raise after this restore point, or null. */
   raiseAfter({ revision }: Pick<RestorePoint, 'revision'>): RecordedRaise | null {
-    return revision < (this.#raise?.to.revision ?? 0) ? this.#raise : null
+    return this.#raises.find(({ to }) => revision < to.revision) ?? null
   }
 
-  /** Returns the raise that directly follows this restore point, or null. Requires `seek`. */
-  raiseAt(point: RestorePoint): RecordedRaise | null {
-    const raise = this.raiseAfter(point)
-    if (raise?.from !== point.revision) return null
-    return (this.first?.revision ?? Number.POSITIVE_INFINITY) > raise.from ? raise : null
+  /** Returns the last raise that follows this point without a change in between. Requires `seek`. */
+  raiseAt({ revision }: RestorePoint): RecordedRaise | null {
+    const changedAt = this.first?.revision ?? Number.POSITIVE_INFINITY
+    const reached = this.#afterRaise(revision)
+    const follows = ({ from, to }: RecordedRaise) =>
+      from >= revision && from < changedAt && to.revision <= reached
+    return this.#raises.findLast(follows) ?? null
   }
 
   applied({ index, time: agreedTime }: Pick<Entry, 'index' | 'time'>): void {
@@ -273,7 +276,7 @@ export class Journal implements StoreFollower {
 
   /** Maps the last revision before a raise to the first one after it, which has the same keys. */
   #afterRaise(revision: number): number {
-    return revision === this.#raise?.from ? this.#raise.to.revision : revision
+    return this.#raises.reduce((at, { from, to }) => (at === from ? to.revision : at), revision)
   }
 
   #newBatch(type: ChangeBatch['type'], index: number, agreedTime: number): ChangeBatch {
