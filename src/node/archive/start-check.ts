@@ -11,6 +11,7 @@ import { messageOf } from '../../base/error-code.js'
 import type { CoreStatus } from '../../consensus/contract.js'
 import { dataRefused } from '../../replica/errors.js'
 import type { ArchiveConfig } from '../config.js'
+import { readLimits } from '../data/recorded-limits.js'
 import type { Node } from '../node.js'
 import { memberDigests } from './ancestry.js'
 import { type ObjectStore, openObjectStore } from './objects.js'
@@ -64,15 +65,13 @@ export async function refuseIfBehindArchive(
  * True for the first run of an empty, restored or forced directory. The operator has just chosen
  * that state, and the node may fork the archive.
  */
-function startsNewCluster({ config, dataDir, data }: Node, core: CoreStatus): boolean {
-  const { restoredFrom, archiveOrigin, starts, newCluster } = dataDir.identity
+function startsNewCluster({ config, dataDir, data, host }: Node, core: CoreStatus): boolean {
+  const { restoredFrom, newCluster } = dataDir.identity
   // `--force-new-cluster` appends a configuration, and each election appends an entry after it.
   const isForced = newCluster !== undefined && core.configuredAt === core.lastIndex
-  // A restore counts as the first startup. Those after the second may not be counted.
-  const isFirstRun = starts === 2 && dataDir.isCounted
-  // A restored file starts a branch as soon as it reaches an archive, so it has not reached one yet.
-  const isUnarchivedFile = archiveOrigin === undefined && data.ownBranches.isEmpty
-  const isRestored = restoredFrom !== undefined && (isFirstRun || isUnarchivedFile)
+  // Each run records its limits, except that of a command with `--data-dir`.
+  const hasRun = readLimits(config.dataDir, host.disk) !== undefined || !data.ownBranches.isEmpty
+  const isRestored = restoredFrom !== undefined && !hasRun
   return isForced || isRestored || config.hasFormed !== true
 }
 

@@ -1,4 +1,5 @@
 /** Real single nodes that start on an archive in a folder, which another store has continued. */
+import { execFileSync } from 'node:child_process'
 import { cpSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
@@ -124,11 +125,16 @@ describe('starts', { tags: 'slow' }, () => {
     expect(await run(restored)).toMatch(/^a?x$/)
   })
 
-  it('a restored file that was inspected without the archive', async () => {
+  it('a restored file that a command has inspected', async () => {
     const { archive } = await overtaken()
-    const restoreFrom = join(archive, 'backups', readdirSync(join(archive, 'backups')).sort()[0]!)
     const dataDir = folderWith()
-    await run({ dataDir, restoreFrom })
+    const file = join(archive, 'backups', readdirSync(join(archive, 'backups')).sort()[0]!)
+    const quorate = (...args: string[]) =>
+      execFileSync(process.execPath, ['bin/quorate.js', ...args, '--data-dir', dataDir], {
+        stdio: 'pipe',
+      })
+    quorate('snapshot', 'restore', file, '--name', 'n1')
+    quorate('tables', 'export')
     expect(await run({ dataDir, archive }, 'x')).toMatch(/^a?x$/)
   })
 
