@@ -38,7 +38,7 @@ export class RestoreWorkload {
   #highest = 0
   #writes = 0
   /** The highest term that a leader has given its application: before the last recovery, and ever. */
-  #terms = { before: 0, ever: 0 }
+  readonly #terms = { before: -1, ever: -1 }
   #isForced = false
 
   constructor(cluster: Cluster, struck: Map<string, number>) {

@@ -179,8 +179,9 @@ it('rejects unknown options, and checks the others by the rows of serve', async 
   expect(warnings.slice(0, 1)).toEqual([
     expect.stringContaining('limits.keepEntries: expected a whole number'),
   ])
+  const peers = { n1: '127.0.0.1:1', n3: '127.0.0.1:2' }
   for (const option of ['forceNewCluster', 'dashboard', 'stateCheckMs', 'joinToken'])
-    await expect(start('n2', { name: 'n1', [option]: 'false' })).rejects.toThrow(
+    await expect(start('n2', { name: 'n1', peers, [option]: 'false' })).rejects.toThrow(
       `${option}: expected`,
     )
 })
