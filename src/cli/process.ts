@@ -10,7 +10,8 @@ const STOP_MS_MAX = 10_000
 export interface StopHandlers {
   /** Notifies systemd, so that dependent services can start. */
   ready(): void
-  whenAsked(action: () => Promise<void>): void
+  /** `extraMs` is called at the stop's time limit, and extends it once. */
+  whenAsked(action: () => Promise<void>, extraMs?: () => number): void
   /** Ends the process as after a successful stop. */
   exit(): never
 }
@@ -33,6 +34,7 @@ export function installStopHandlers(log: ProcessLog): StopHandlers {
     process.exit(0)
   }
   let close: () => Promise<void> = exit
+  let extraMs = (): number => 0
   let askedAt: number | null = null
   const ask = (why: string, signal: boolean) => {
     const now = performance.now()
@@ -43,10 +45,11 @@ export function installStopHandlers(log: ProcessLog): StopHandlers {
     askedAt = now
     log.info({ why }, 'stopping')
     manager.stopping()
-    setTimeout(() => {
+    const giveUp = (): never => {
       log.error({}, 'the stop took too long')
       process.exit(1)
-    }, STOP_MS_MAX).unref()
+    }
+    setTimeout(() => setTimeout(giveUp, extraMs()).unref(), STOP_MS_MAX).unref()
     close().catch((error: unknown) => {
       log.fatal({ err: error }, 'the stop failed')
       process.exit(1)
@@ -59,8 +62,9 @@ export function installStopHandlers(log: ProcessLog): StopHandlers {
   else if (process.send !== undefined) ask('the process that started this node has ended', false)
   return {
     ready: () => manager.ready(),
-    whenAsked(action) {
+    whenAsked(action, extra = extraMs) {
       close = action
+      extraMs = extra
     },
     exit,
   }

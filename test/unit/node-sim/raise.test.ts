@@ -231,7 +231,7 @@ describe('the archive', () => {
       expect([await writesAt({ at: before }), await writesAt({})]).toEqual([[1], [1, 2]])
     }))
 
-  it('gets the changes of a restored store at shutdown, although its backup is slow', () =>
+  it.for([0, 5_000])('gets a slow backup at shutdown, after an outage of %d ms', (outageMs) =>
     simulated(ALONE, async (cluster) => {
       const { bucket, deploy } = application(cluster)
       const first = await deploy()
@@ -239,14 +239,43 @@ describe('the archive', () => {
       await first.stop()
       const second = await deploy()
       await cluster.sleep(1_000)
-      bucket.latencyMs = 4_000
+      bucket.isFull = outageMs > 0
+      bucket.latencyMs = outageMs > 0 ? 0 : 3_000
       await second.write(2)
+      await cluster.sleep(outageMs)
+      Object.assign(bucket, { isFull: false, latencyMs: 3_000 })
       const { member } = second
       member.process!.after(0, () => void member.node!.close())
       await cluster.until('it stops', () => !second.isUp)
       bucket.latencyMs = 0
       expect((await deploy()).writes).toEqual([1, 2])
-    }))
+    }),
+  )
+
+  it.for([[[]], [[2]]])(
+    'follows a restore and a force, with unarchived writes %j between',
+    ([writes]) =>
+      simulated(ALONE, async (cluster) => {
+        const { bucket, deploy } = application(cluster)
+        const first = await deploy()
+        await first.write(1)
+        await first.stop()
+        const second = await deploy()
+        const { member } = second
+        bucket.isFull = true
+        for (const n of writes!) await second.write(n)
+        await cluster.sleep(500)
+        member.kill('process')
+        bucket.isFull = false
+        member.config = { ...member.config, forcesNewCluster: true }
+        await second.start()
+        await second.write(3)
+        await cluster.sleep(3_000)
+        expect(member.node!.data.archiver!.problems()).toEqual([])
+        await second.stop()
+        expect((await deploy()).writes).toEqual([1, ...writes!, 3])
+      }),
+  )
 
   it.for([
     ['ahead of it continues it without a gap', true, []],
