@@ -134,7 +134,7 @@ describe('starts', { tags: 'slow' }, () => {
         stdio: 'pipe',
       })
     quorate('snapshot', 'restore', file, '--name', 'n1')
-    quorate('tables', 'export')
+    quorate('status')
     expect(await run({ dataDir, archive }, 'x')).toMatch(/^a?x$/)
   })
 
