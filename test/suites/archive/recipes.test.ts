@@ -344,7 +344,14 @@ it('two releases take turns on an archive with an undo', { timeout: 900_000 }, a
     '--verify',
     '--json',
   )
-  expect(JSON.parse(listed)).toEqual(await spansOf(own.archive))
+  // 0.9.0 begins a new span at each raise, so compare what the spans contain.
+  const contentOf = (spans: Record<string, unknown>[]) => ({
+    ends: [spans[0]?.from, spans[0]?.to, spans[1]?.from, spans.at(-1)?.to],
+    totals: ['backups', 'pieces', 'bytes'].map((name) =>
+      spans.reduce((sum, span) => sum + Number(span[name]), 0),
+    ),
+  })
+  expect(contentOf(JSON.parse(listed))).toEqual(contentOf(await spansOf(own.archive)))
   expect(await visit(own, 'g', released)).toBe('abcdefg')
   expect(await visit(own)).toBe('abcdefg')
 })
