@@ -2,7 +2,7 @@
 import { Consistency, type QueryRequest } from '../gen/quorate/v1/quorate.js'
 import { Code, RpcError, TIMED_OUT } from '../rpc/status.js'
 import type { CallOptions, Channel, UnaryMethod } from '../rpc/types.js'
-import type { Login } from './etcd/login.js'
+import { type Login, loginMetadata } from './etcd/login.js'
 import { AUTHENTICATE } from './etcd/methods.js'
 import { PROBE } from './liveness.js'
 import { DIAGNOSE, QUERY, SUBMIT_COMMAND } from './methods.js'
@@ -58,7 +58,7 @@ async function callAsUser<Req, Res>(
       },
       (token) =>
         channel
-          .unary(method, request, token === null ? options : withMetadata(options, { token }))
+          .unary(method, request, withMetadata(options, loginMetadata(token)))
           .catch((error: unknown) => {
             callError = error
             throw error

@@ -29,6 +29,7 @@ import {
   wrapStream,
 } from './etcd/streams.js'
 import type { Identity } from './etcd/users/identity.js'
+import { endOnAccessChange } from './etcd/users/stream-access.js'
 import { type AuditTrail, addressOf, auditSubjectOf, isRefusal } from './etcd/users/trail.js'
 import { HTTP_RULES, type HttpPath, type MethodRules, RULES } from './methods.js'
 
@@ -184,9 +185,13 @@ function admitStream(
       own,
       door.trail === undefined ? closing : { fail, refused, ...closing },
     )
+    const open = (opened: typeof stream): void => {
+      const access = door.rules.sendsChanges === true ? door.identity?.accessOf(context) : null
+      handler(access == null ? opened : endOnAccessChange(opened, access), context)
+    }
     const allowed = allow(door, context)
-    if (allowed === null) handler(stream, context)
-    else openLater(stream, allowed, (later) => handler(later, context))
+    if (allowed === null) open(stream)
+    else openLater(stream, allowed, open)
   }
 }
 

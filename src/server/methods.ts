@@ -32,6 +32,8 @@ export interface MethodRules {
   readonly maySerialize?: true
   /** A stream of this method needs a leader only to start, and continues without one. */
   readonly outlastsLeader?: true
+  /** A stream of this method sends later changes, so it ends when its user's access changes. */
+  readonly sendsChanges?: true
   /** The method changes users, roles or members, and is audited. */
   readonly isChange?: true
   /**
@@ -43,6 +45,7 @@ export interface MethodRules {
 
 const OPEN = { needs: 'nothing' } as const
 const RIGHTS = { needs: 'rights' } as const
+const SENDS_CHANGES = { ...RIGHTS, sendsChanges: true } as const
 const ROOT = { needs: 'root' } as const
 const RECORDINGS = { ...ROOT, role: INCIDENTS_ROLE } as const
 const CHANGES_USERS = { needs: 'rights', isChange: true } as const
@@ -64,7 +67,7 @@ export const RULES: ReadonlyMap<string, MethodRules> = new Map([
     txn: RIGHTS,
     compact: RIGHTS,
   }),
-  ...rows(etcdWatch, { watch: RIGHTS }),
+  ...rows(etcdWatch, { watch: SENDS_CHANGES }),
   ...rows(etcdLease, {
     leaseGrant: RIGHTS,
     leaseRevoke: RIGHTS,
@@ -77,7 +80,7 @@ export const RULES: ReadonlyMap<string, MethodRules> = new Map([
     campaign: RIGHTS,
     proclaim: RIGHTS,
     leader: RIGHTS,
-    observe: RIGHTS,
+    observe: SENDS_CHANGES,
     resign: RIGHTS,
   }),
   ...rows(etcdCluster, {

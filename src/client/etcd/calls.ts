@@ -26,7 +26,7 @@ import { KeyPrefix } from '../key-prefix.js'
 import { UNRESPONSIVE_REASON } from '../liveness.js'
 import { failureOf, runWithRetries } from '../retry.js'
 import { verdictOfError } from '../verdict.js'
-import { Login, type LoginMember } from './login.js'
+import { Login, type LoginMember, loginMetadata } from './login.js'
 import {
   AUTHENTICATE,
   DEFRAGMENT,
@@ -140,7 +140,7 @@ export class Calls {
   }
 
   /**
-   * Whether a new stream has to wait for a login. Without a token, a member would take the name in
+   * Whether a new stream has to wait for a login. Without a token, etcd would take the name in
    * the client's or a proxy's certificate for the user.
    */
   get needsLogin(): boolean {
@@ -260,7 +260,7 @@ export class Calls {
     const channel = this.#channels.to(endpoint)
     const stream = channel.stream(this.#prefixed(method), {
       ...options,
-      metadata: withToken(metadata, this.token),
+      metadata: this.#login === null ? metadata : { ...metadata, ...loginMetadata(this.token) },
     })
     try {
       stream.write(first)
@@ -388,7 +388,7 @@ export class Calls {
     if (this.#login === null)
       return this.#channels.call(channel, method, request, options, needsLeader)
     return this.#login.call(this.#loginAt(channel, timeoutMs), (token) => {
-      const metadata = withToken(withoutToken, token)
+      const metadata = { ...withoutToken, ...loginMetadata(token) }
       return this.#channels.call(channel, method, request, { ...options, metadata }, needsLeader)
     })
   }
@@ -442,10 +442,3 @@ export class Calls {
 
 /** gRPC metadata that makes etcd fail a call or stream if its member has no leader. */
 const METADATA: Readonly<Record<string, string>> = { hasleader: 'true' }
-
-function withToken(
-  metadata: Readonly<Record<string, string>>,
-  token: string | null,
-): Readonly<Record<string, string>> {
-  return token === null ? metadata : { ...metadata, token }
-}

@@ -22,6 +22,17 @@ export interface LoginMember {
   authenticate(user: User, timeoutMs: number): Promise<string>
 }
 
+/**
+ * The metadata key with which a client without a token says that it logs in with a password. A
+ * Quorate node then ignores the name in its certificate. etcd 3.4 would reject a dummy token.
+ */
+export const HAS_PASSWORD = 'quorate-has-password'
+
+/** Returns the metadata of a client that has a user. `token` is null if it has no token. */
+export function loginMetadata(token: string | null): Readonly<Record<string, string>> {
+  return token === null ? { [HAS_PASSWORD]: 'true' } : { token }
+}
+
 const { invalidToken, userEmpty, oldRevision, notEnabled } = AUTH_ERRORS
 /** The error texts of an outdated token. etcd's clients match them too, as codes are ambiguous. */
 const OUTDATED = [invalidToken.message, userEmpty.message, oldRevision.message]
@@ -59,8 +70,8 @@ export class Login {
 
   /** Calls `send` with a token, or with null if authentication is disabled. */
   async call<T>(member: LoginMember, send: (token: string | null) => Promise<T>): Promise<T> {
-    // Only a watch has logged in so far, and authentication may have been enabled since. A call
-    // without a token would then act as the user of the client's or a proxy's certificate.
+    // Only a watch has logged in so far, and authentication may have been enabled since. etcd
+    // would run a call without a token as the user of the client's or a proxy's certificate.
     if (!this.#hasCalled && this.#token === '') this.#token = null
     this.#hasCalled = true
     for (let refusals = 0; ; refusals++) {

@@ -72,7 +72,7 @@ export interface StoreFollower {
 /** The read-only view of users and roles that code outside the machine gets. */
 type AuthView = Pick<
   AuthStore,
-  'enabled' | 'revision' | 'untouched' | 'user' | 'actsAs' | 'capture'
+  'enabled' | 'revision' | 'untouched' | 'user' | 'rightsOf' | 'actsAs' | 'capture'
 >
 
 function viewOf(current: () => AuthStore): AuthView {
@@ -87,6 +87,7 @@ function viewOf(current: () => AuthStore): AuthView {
       return current().untouched
     },
     user: (name) => current().user(name),
+    rightsOf: (name) => current().rightsOf(name),
     actsAs: (name, role) => current().actsAs(name, role),
     capture: () => current().capture(),
   }

@@ -176,7 +176,7 @@ export const PROMISES = {
     expect(await program.get('key')).toBe('c')
   },
 
-  /** The program's user loses its rights while it runs. Over PBFT users are on from the start. */
+  /** The program's user loses its rights while it runs and watches. Over PBFT users are on from the start. */
   async rights(scene) {
     const isSigned = scene.protocol === 'pbft'
     const name = 'app'
@@ -192,6 +192,14 @@ export const PROMISES = {
       })
     await program.put('key', 'value')
     expect(await program.get('key')).toBe('value')
+    const seen: (string | null)[] = []
+    const follow = async () => {
+      for await (const value of program.watch!('key')) seen.push(value)
+    }
+    if (program.watch) {
+      follow().catch((error) => seen.push(error.kind))
+      await until('the first result', () => seen.length > 0)
+    }
 
     await scene.operate(async ({ etcd }) => {
       const stranger = scene.own(new Client({ endpoints: scene.endpoints, ...scene.site.reach }))
@@ -202,6 +210,16 @@ export const PROMISES = {
     if (isSigned) await scene.deleteUser()
     await refused(program.put('key', 'other'), program.kinds.denied)
     await refused(program.get('key'), program.kinds.denied)
+    if (!program.watch) return
+    if (!isSigned) scene.login = { user: { name: 'root', password: 'secret' } }
+    await scene.operate(async ({ client }) => {
+      // Tables store the value as JSON, under another key.
+      const { kvs } = await client.range('', { prefix: true })
+      const { key, value } = kvs.find((kv) => `${kv.value}`.includes('value'))!
+      await client.put(key, `${value}`.replace('value', 'secret'))
+    })
+    await until('the end of the watch', () => seen.length > 1)
+    expect(seen).toEqual(['value', ...program.kinds.denied])
   },
 
   async archive(scene) {

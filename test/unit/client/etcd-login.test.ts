@@ -36,6 +36,19 @@ test('works while the cluster has no users, and continues when they are enabled'
   await expect(ann.put('b', '1')).rejects.toThrow('etcdserver: permission denied')
 })
 
+test.each([
+  ['root', "root's"],
+  ['proxy', "a proxy's"],
+])('does not act as the user %s of %s certificate once users are enabled', async (commonName) => {
+  const member = callsOf()
+  const user = { name: 'ann', password: 'ann-password' }
+  const ann = new EtcdClient({ endpoints: ['h:1'], dial: dialer(member, [], commonName), user })
+  await ann.put('b', '1')
+  await member.enable()
+  await expect(ann.put('b', '2')).rejects.toThrow('etcdserver: permission denied')
+  await ann.put('a', '2')
+})
+
 test('gets no token from a member that would forget it', async () => {
   const { client, enable, member } = setup()
   await enable()

@@ -9,6 +9,7 @@ import type { Server } from '../../../../src/rpc/types.js'
 import { Metrics } from '../../../../src/server/http/metrics/metrics.js'
 import { dial, readAll } from '../../rpc/support.js'
 import { Member } from './member.js'
+import { callsOf } from './users/calls.js'
 
 const b64 = (text: string): string => Buffer.from(text).toString('base64')
 const FOO = b64('foo')
@@ -275,6 +276,16 @@ test('the JSON of an empty store has a hash, and that of a defragmentation no he
 })
 
 describe('streams', () => {
+  test('a watch without a user ends when authentication is enabled', async () => {
+    const { enable, login, put, ...withUsers } = callsOf()
+    member = withUsers.member
+    const told = lines('/v3/watch', JSON.stringify({ create_request: { key: FOO } }), 2)
+    await expect.poll(() => member.hub.idle).toBe(false)
+    await enable()
+    expect(await put('foo', { token: await login('root') })).toBe('null')
+    expect(await told).toMatchObject([{ result: { created: true } }, { error: { grpc_code: 14 } }])
+  })
+
   test('a watch stays open after its only request, and writes one line per response', async () => {
     await post('/v3/kv/put', { key: FOO, value: BAR })
     const body = JSON.stringify({ create_request: { key: FOO, start_revision: '1' } })

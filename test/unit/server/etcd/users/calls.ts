@@ -39,13 +39,20 @@ export interface Proof {
   readonly token?: string
   readonly commonName?: string
   readonly isJson?: boolean
+  readonly metadata?: Readonly<Record<string, string>>
 }
 
-export function contextOf({ token, commonName, isJson = false }: Proof): CallContext {
+export function contextOf({
+  token,
+  commonName,
+  isJson = false,
+  metadata: more = {},
+}: Proof): CallContext {
   const subject = { CN: commonName }
   const metadata = new Map([
     ['token', token],
     ['grpcgateway-accept', isJson ? '*/*' : undefined],
+    ...Object.entries(more),
   ])
   return {
     peer: '127.0.0.1:1',

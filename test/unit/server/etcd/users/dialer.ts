@@ -12,6 +12,7 @@ import type { callsOf } from './calls.js'
 export function dialer(
   { member, call }: Pick<ReturnType<typeof callsOf>, 'member' | 'call'>,
   calls: string[] = [],
+  commonName?: string,
 ): (endpoint: string) => Channel {
   return (endpoint) => ({
     endpoint,
@@ -25,15 +26,13 @@ export function dialer(
     ) => {
       const { path } = method
       calls.push(path.split('/').at(-1) ?? '')
-      const { token } = metadata
       // The server encodes some messages itself.
       const served = member.routes.find((one) => one.method.path === path)?.method
       const sent = served?.request.decode(method.request.encode(request))
-      const answer = await call(
-        served as UnaryMethod<unknown, unknown>,
-        sent,
-        token === undefined ? {} : { token },
-      )
+      const answer = await call(served as UnaryMethod<unknown, unknown>, sent, {
+        metadata,
+        commonName,
+      })
       return method.response.decode(served?.response.encode(answer) ?? new Uint8Array(0))
     },
     stream: <Req, Res>(_: StreamMethod<Req, Res>): ClientStream<Res, Req> => {

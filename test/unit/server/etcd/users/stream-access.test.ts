@@ -1,0 +1,64 @@
+import { expect, test } from 'vitest'
+import type { ServerStream } from '../../../../../src/rpc/types.js'
+import {
+  endOnAccessChange,
+  StreamAccess,
+} from '../../../../../src/server/etcd/users/stream-access.js'
+import { auth, enabled, HASH, READ } from '../../../machine/auth/helpers.js'
+
+const [GRANT, REVOKE] = [auth.grant('some', READ, 'a'), auth.revoke('some', 'a')]
+
+/** A stream of this user. `log` has the messages that were passed on, and the error code. */
+function open(name: string | null, { machine, root } = enabled()) {
+  const log: unknown[] = []
+  let receive: (message: string) => void = () => {}
+  const own: Partial<ServerStream<string, string>> = {
+    write: (message) => log.push(message) > 0,
+    fail: ({ code }) => log.push(code),
+    onMessage: (callback) => {
+      receive = callback
+    },
+  }
+  const access = new StreamAccess(machine.auth, name)
+  const stream = endOnAccessChange(own as ServerStream<string, string>, access)
+  stream.onMessage((message) => log.push(message))
+  return { root, log, stream, receive }
+}
+
+test.each([
+  ['a grant', [GRANT], 14],
+  ['a new password', [auth.password('ann', HASH.replace(/a$/, 'b'))], 14],
+  ['the deletion of the user', [auth.userDelete('ann')], 14],
+  ['a change of another user', [auth.userAdd('bob'), auth.grantRole('bob', 'some')], 'event'],
+  ['a change that was undone', [GRANT, REVOKE], 'event'],
+  ['`auth disable`', [GRANT, auth.disable()], 'event'],
+])('a response after %s', (_, changes, expected) => {
+  const { root, log, stream } = open('ann')
+  root(...changes)
+  stream.write('event')
+  expect(log).toEqual([expected])
+})
+
+test('no request is served with a permission that the stream did not start with', () => {
+  const { root, log, receive } = open('ann')
+  root(GRANT)
+  receive('create')
+  expect(log).toEqual([14])
+})
+
+test('a stream that served a request without authentication ends when it is enabled again', () => {
+  const { root, log, stream, receive } = open('ann')
+  root(auth.disable())
+  receive('create')
+  root(auth.enable())
+  stream.write('event')
+  expect(log).toEqual(['create', 14])
+})
+
+test('a stream without a user ends with any change', () => {
+  const { root, log, stream } = open(null)
+  stream.write('rejection')
+  root(auth.userAdd('bob'))
+  stream.write('event')
+  expect(log).toEqual(['rejection', 14])
+})
