@@ -62,3 +62,6 @@ export function sessionKey({ session, auth }: Pick<RequestIdentity, 'session' | 
 function threeBytes(bytes: Uint8Array, at: number): number {
   return ((bytes[at] ?? 0) << 16) | ((bytes[at + 1] ?? 0) << 8) | (bytes[at + 2] ?? 0)
 }
+
+/** Why a replica rejects a request. Another replica may still have the older file, and accept it. */
+export const KEY_REMOVED = 'the signing key has been removed from the cluster file'

@@ -101,8 +101,23 @@ export function encodeClusterFile({
 /** Returns the file with additional clients. Unknown fields are kept. The file must be valid. */
 export function addClients(text: string, clients: readonly NamedKey[]): string {
   const content = ClusterFile.parse(JSON.parse(text))
-  const added = clients.map(({ name, publicKey }) => ({ name, publicKey: toHex(publicKey) }))
-  return `${JSON.stringify({ ...content, clients: [...content.clients, ...added] }, null, 2)}\n`
+  return withEntries(content, [...content.clients, ...clients.map(entryOf)])
+}
+
+/** Returns the file with exactly these clients. Unknown fields are kept. The file must be valid. */
+export function withClients(text: string, clients: readonly NamedKey[]): string {
+  const content = ClusterFile.parse(JSON.parse(text))
+  const known = new Map(content.clients.map((entry) => [entry.name, entry]))
+  const entries = clients.map((client) => ({ ...known.get(client.name), ...entryOf(client) }))
+  return withEntries(content, entries)
+}
+
+function entryOf({ name, publicKey }: NamedKey): { name: string; publicKey: string } {
+  return { name, publicKey: toHex(publicKey) }
+}
+
+function withEntries(content: object, clients: readonly object[]): string {
+  return `${JSON.stringify({ ...content, clients }, null, 2)}\n`
 }
 
 /** Throws KeyFileError if the file is missing or malformed, or has invalid or duplicate keys. */

@@ -7,7 +7,7 @@ import { EMPTY } from '../base/bytes.js'
 import { latin1Decode } from '../base/latin1.js'
 import { SMALL_RESPONSE_BYTES_MAX } from '../base/response-size.js'
 import { adminChangeIn } from '../consensus/admin-change.js'
-import { principalOf } from '../consensus/auth.js'
+import { KEY_REMOVED, principalOf } from '../consensus/auth.js'
 import type { Keyring } from '../consensus/authentication/keyring.js'
 import type { ReplicaKeys } from '../consensus/authentication/replica-keys.js'
 import { MAC_REQUESTS_MAX } from '../consensus/authentication/request-macs.js'
@@ -56,6 +56,8 @@ export interface SignedRepliesSetup {
   readonly voice: SigningIdentity
   readonly keyring: Keyring
   readonly replicaKeys?: ReplicaKeys
+  /** Whether a client's key has been removed from the cluster file, although `keyring` has it. */
+  isRemoved?(publicKey: Uint8Array): boolean
   view(): number
   readonly machine: {
     /** Returns a request's cached result, but never another client's. */
@@ -122,7 +124,8 @@ export class SignedReplies implements SignedSubmissions {
     const problem = this.#setup.replicaKeys?.problem(request) ?? null
     if (problem !== null && adminChangeIn(request) !== null) return `invalid change: ${problem}`
     if (problem !== null) return `the replicas cannot be changed: ${problem}`
-    const { keyring } = this.#setup
+    const { keyring, isRemoved } = this.#setup
+    if (isRemoved?.(principalOf(request.auth)) === true) return KEY_REMOVED
     if (!(isUnordered ? keyring.verifyRead(request) : keyring.verifyRequest(request)))
       return 'the signature is not valid for this request, or its key is not a listed client key'
     return null

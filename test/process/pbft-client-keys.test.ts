@@ -9,7 +9,7 @@ import { dumpLogs } from './support/cluster.js'
 
 const POLL = { timeout: 30_000, interval: 200 }
 
-it('running replicas accept an added client, and status names the one that lacks it', async () => {
+it('running replicas follow an added and a removed client, and status names the one that differs', async () => {
   const cluster = await LocalCluster.create({ protocol: 'pbft', parties: true })
   onTestFinished(() => cluster.close())
   onTestFailed(() => dumpLogs(cluster))
@@ -27,6 +27,7 @@ it('running replicas accept an added client, and status names the one that lacks
   }
   for (const node of cluster.nodes) await node.ready()
 
+  const original = readFileSync(clusterFile)
   const key = (await runHere(['keygen', at('new.key')])).stdout.trim()
   writeFileSync(at('new.pub'), key)
   await runHere(['cluster-file', 'add', clusterFile, '--clients', at('new.pub')])
@@ -51,6 +52,18 @@ it('running replicas accept an added client, and status names the one that lacks
   await check(1, /n4 ignores a change.*\n.*incomplete/)
   writeFileSync(at('n4.json'), `\ufeff${readFileSync(clusterFile)}`.replaceAll('\n', '\r\n'))
   await check(0, /^name/)
+
+  for (const { name } of cluster.nodes) writeFileSync(at(`${name}.json`), original)
+  await check(0, /^name/)
+  const removed = {
+    kind: 'NotPermitted',
+    message: expect.stringMatching(/removed from the cluster/),
+  }
+  const write = () => client.put('key', 'removed', { timeoutMs: 2_000 }).catch((error) => error)
+  await expect.poll(write, POLL).toMatchObject(removed)
+  await expect(client.get('key')).rejects.toMatchObject(removed)
+  for (const { name } of cluster.nodes) handTo(name)
+  await expect.poll(() => client.get('key'), POLL).toBeDefined()
 
   // Each write now needs the vote of n4.
   await cluster.node('n3').stop('SIGTERM')

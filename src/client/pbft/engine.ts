@@ -5,6 +5,7 @@
 
 import { randomBytes } from 'node:crypto'
 import { equalBytes } from '../../base/bytes.js'
+import { KEY_REMOVED } from '../../consensus/auth.js'
 import type { Keyring } from '../../consensus/authentication/keyring.js'
 import { readDigest } from '../../consensus/authentication/sealed.js'
 import type { Signer } from '../../consensus/authentication/suite.js'
@@ -344,8 +345,9 @@ export class PbftEngine {
    * 2. Two backups have not applied it, and reject the command.
    * 3. The command is executed, although its caller was told that it failed.
    *
-   * Accepting an upgrade also depends on what each replica knows, so a denial waits for every copy
-   * too. Other rejections do not, since their cause is often a replica that does not respond.
+   * Accepting an upgrade or a removed key also depends on what each replica knows, so those wait
+   * for every copy too. Other rejections do not, since their cause is often a replica that does not
+   * respond.
    */
   #refuseIfInvalid({ signed, invalid, copies }: InFlightRequest): void {
     if (invalid.size <= this.#faultyMax) return
@@ -355,9 +357,12 @@ export class PbftEngine {
     )
     const denials = reasons.filter((one) => one === AUTH_ERRORS.denied.message)
     const isDenied = denials.length > this.#faultyMax
-    if (isOpen && (isDenied || reasons.some((one) => one.startsWith(REFUSED_BY_CHECK)))) return
+    const isRemoved = reasons.includes(KEY_REMOVED)
+    const isChecked = reasons.some((one) => one.startsWith(REFUSED_BY_CHECK))
+    if (isOpen && (isDenied || isRemoved || isChecked)) return
     const enables = signed.enables === true
-    const kind = enables && isOpen ? 'Indeterminate' : 'InvalidRequest'
+    const rejected = isRemoved ? 'NotPermitted' : 'InvalidRequest'
+    const kind = enables && isOpen ? 'Indeterminate' : rejected
     const error = isDenied ? upgradeDenied() : new ClientError(kind, reasons[0] ?? 'refused')
     // The request to open the session was rejected, so no other call can succeed.
     if (signed.session === 0 && !enables) {

@@ -1,7 +1,10 @@
 /**
- * The client keys that a PBFT replica accepts. The replica reloads its cluster file if that only
- * adds clients. Any other change is ignored entirely, as the file may be incomplete or another
+ * The client keys that a PBFT replica accepts. The replica reloads its cluster file if only the
+ * clients differ. Any other change is ignored entirely, as the file may be incomplete or another
  * cluster's.
+ *
+ * A removed key is rejected at the client port, but stays valid in messages from other replicas.
+ * Otherwise its requests would cause view changes until all replicas had the new file.
  */
 import { toHex } from '../../base/bytes.js'
 import { messageOf } from '../../base/error-code.js'
@@ -9,7 +12,7 @@ import { utf8Encode } from '../../base/utf8.js'
 import type { Keyring } from '../../consensus/authentication/keyring.js'
 import type { NamedKey } from '../../consensus/authentication/suite.js'
 import { genesisText } from '../../consensus/genesis.js'
-import { addClients, type ClusterKeys, parseClusterFile } from '../../crypto/cluster-file.js'
+import { type ClusterKeys, parseClusterFile, withClients } from '../../crypto/cluster-file.js'
 import { keysOf } from '../../crypto/key-change-file.js'
 import { nodeSuite } from '../../crypto/node.js'
 import type { ClientListSummary } from '../../gen/quorate/peer/v1/peer.js'
@@ -33,7 +36,10 @@ export class ClientList {
   readonly #clusterId: string
   readonly #initial: PbftKeys
   readonly #keyring: Keyring
-  readonly #added: NamedKey[] = []
+  /** The clients of the last valid cluster file. */
+  #listed: readonly NamedKey[]
+  /** The clients whose keys have been removed since startup, by key in hex. */
+  readonly #removed = new Map<string, NamedKey>()
   #checked: { readonly text: string; readonly epoch: number } | null = null
   #pollAt = 0
 
@@ -41,16 +47,23 @@ export class ClientList {
     this.#clusterId = clusterId
     this.#initial = initial
     this.#keyring = keyring
+    this.#listed = initial.clients
     this.summary = this.#summarize()
   }
 
+  /** The clients whose requests other replicas may propose, including the removed ones. */
   get all(): NamedKey[] {
-    return [...this.#initial.clients, ...this.#added]
+    return [...this.#listed, ...this.#removed.values()]
   }
 
-  /** Returns the text of the cluster file read at startup, plus the clients added since. */
-  addedTo(text: string): string {
-    return this.#added.length === 0 ? text : addClients(text, this.#added)
+  isRemoved(publicKey: Uint8Array): boolean {
+    if (this.#removed.size === 0 || this.#initial.allowAnonymousClients) return false
+    return this.#removed.has(toHex(publicKey))
+  }
+
+  /** Returns the text of the cluster file read at startup, with the present clients. */
+  writtenTo(text: string): string {
+    return this.#listed === this.#initial.clients ? text : withClients(text, this.#listed)
   }
 
   async poll({ host, log, life, communicator }: Node, now: number): Promise<void> {
@@ -65,19 +78,22 @@ export class ClientList {
     })
     this.#pollAt = now + POLL_INTERVAL_MS
     if (text === null || life.hasEnded) return
-    const added = this.load(text)
-    for (const { name, publicKey } of added)
-      log.info(
-        { client: name, publicKey: toHex(publicKey) },
-        'added a client from the cluster file',
-      )
-    if (added.length > 0) communicator.announce()
+    const before = this.#listed
+    this.load(text)
+    if (this.#listed === before) return
+    const report = (clients: readonly NamedKey[], message: string): void => {
+      for (const { name, publicKey } of clients)
+        log.info({ client: name, publicKey: toHex(publicKey) }, message)
+    }
+    report(without(before, this.#listed), 'removed a client that the cluster file no longer lists')
+    report(without(this.#listed, before), 'added a client from the cluster file')
+    communicator.announce()
   }
 
-  /** Accepts the new clients of this cluster file, and returns them. */
-  load(text: string): NamedKey[] {
+  /** Accepts exactly the clients of this cluster file, or sets `rejection`. */
+  load(text: string): void {
     const { epoch } = this.#keyring.replicaKeys
-    if (text === this.#checked?.text && epoch === this.#checked.epoch) return []
+    if (text === this.#checked?.text && epoch === this.#checked.epoch) return
     this.#checked = { text, epoch }
     let file: ClusterKeys
     try {
@@ -87,17 +103,17 @@ export class ClientList {
         error instanceof SyntaxError
           ? 'it is incomplete, or not JSON'
           : `it is invalid: ${messageOf(error)}`
-      return []
+      return
     }
-    const added = without(file.clients, this.all)
+    const added = without(file.clients, this.#listed)
+    const removed = without(this.#listed, file.clients)
     this.rejection = this.#otherChange(file) ?? this.#clashWithReplica(added)
-    if (this.rejection !== null) return []
-    for (const client of added) {
-      this.#keyring.addClient(client.publicKey)
-      this.#added.push(client)
-    }
+    if (this.rejection !== null || added.length + removed.length === 0) return
+    for (const client of removed) this.#removed.set(toHex(client.publicKey), client)
+    for (const { publicKey } of added)
+      if (!this.#removed.delete(toHex(publicKey))) this.#keyring.addClient(publicKey)
+    this.#listed = file.clients
     this.summary = this.#summarize()
-    return added
   }
 
   #otherChange(file: ClusterKeys): string | null {
@@ -108,9 +124,7 @@ export class ClientList {
     if (!this.#hasSameReplicas(file)) return "its replica keys differ from the cluster's"
     if (file.allowAnonymousClients !== allowAnonymousClients)
       return 'it changes allowAnonymousClients, which needs a restart'
-    const [removed] = without(this.all, file.clients)
-    if (removed === undefined) return null
-    return `it removes or changes the client ${removed.name}, which needs a restart`
+    return null
   }
 
   /**
@@ -145,7 +159,7 @@ export class ClientList {
 
   #summarize(): ClientListSummary {
     const acceptsAny = this.#initial.allowAnonymousClients
-    const keys = acceptsAny ? [] : this.all.map(({ publicKey }) => toHex(publicKey)).sort()
+    const keys = acceptsAny ? [] : this.#listed.map(({ publicKey }) => toHex(publicKey)).sort()
     return { acceptsAny, count: keys.length, digest: nodeSuite.digest(utf8Encode(keys.join())) }
   }
 }

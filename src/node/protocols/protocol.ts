@@ -29,7 +29,7 @@ export interface ProtocolTraits {
   /** The accepted client keys. Absent if clients sign nothing. */
   readonly clientList?: ClientList
   /** How the node submits requests of its own. */
-  readonly submitting: Pick<SessionClientOptions, 'requestSigner' | 'refusal'>
+  readonly submitting: Pick<SessionClientOptions, 'requestSigner' | 'refusal' | 'isKeyRemoved'>
   /** Signs this member's votes for maintenance. Absent if the members trust each other. */
   readonly voice?: SigningIdentity & { isValidIn(epoch: number): boolean }
   /** Returns how members authenticate their peer streams, or undefined if they do not. */

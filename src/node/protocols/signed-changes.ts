@@ -79,7 +79,9 @@ export class SignedChanges {
     if (!(await this.#waitFor(() => keys.epoch >= change.epoch, until)))
       throw new RpcError(Code.DEADLINE_EXCEEDED, `epoch ${change.epoch} has not begun yet`)
     if (!isSameChange(present(keys.changes[change.epoch - 1]), change)) throw refused(OUTDATED)
-    const file = present(this.#node.protocol.clientList).addedTo(present(this.#own.clusterFileText))
+    const file = present(this.#node.protocol.clientList).writtenTo(
+      present(this.#own.clusterFileText),
+    )
     const { changes: listed = [] } = parseClusterFile(file)
     return keys.changes.slice(listed.length).reduce(withKeyChange, file)
   }

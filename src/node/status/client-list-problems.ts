@@ -38,7 +38,7 @@ export function differingLists(
       member,
       what: `${member} and its peers accept different client keys, so writes may stall`,
       cause: `its list (${sizeOf(own)}) differs from those of ${peers}`,
-      next: 'compare `quorate cluster-file show` on all replicas, and add the missing clients. Do not use a new key or stop a replica until then',
+      next: 'compare `quorate cluster-file show` on all replicas, and give them the same clients. Do not use a new key or stop a replica until then',
     })
   })
 }

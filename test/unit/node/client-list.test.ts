@@ -40,11 +40,45 @@ describe('the client list of a running replica', () => {
   it('accepts an added key, and keeps it in the file that a membership change returns', () => {
     const { list, accepts, text } = replicaWith()
     expect(accepts('new')).toBe(false)
-    expect(list.load(fileOf())).toMatchObject([{ name: 'new' }])
+    list.load(fileOf())
     expect(accepts('new')).toBe(true)
-    expect(list.load(`${fileOf()}\r\n`)).toEqual([])
-    expect(parseClusterFile(list.addedTo(text))).toEqual(parseClusterFile(fileOf()))
+    list.load(`${fileOf()}\r\n`)
+    expect(parseClusterFile(list.writtenTo(text))).toEqual(parseClusterFile(fileOf()))
     expect(list.summary).toEqual(replicaWith(fileOf({ clients: [NEW, APP] })).list.summary)
+  })
+
+  it('rejects a removed key at the port, but not in proposals, until it is listed again', () => {
+    const { list, accepts, text } = replicaWith()
+    list.load(fileOf({ clients: [NEW] }))
+    expect([list.rejection, list.isRemoved(APP.publicKey), accepts('app')]).toEqual([
+      null,
+      true,
+      true,
+    ])
+    expect(list.summary).toEqual(replicaWith(fileOf({ clients: [NEW] })).list.summary)
+    expect(parseClusterFile(list.writtenTo(text)).clients).toMatchObject([{ name: 'new' }])
+    expect(list.all).toHaveLength(2)
+    list.load(fileOf())
+    expect([list.isRemoved(APP.publicKey), list.all.length]).toEqual([false, 2])
+  })
+
+  it.each([
+    ['replaces the key of a client', keyOf('app', 'new'), true],
+    ['renames a client', keyOf('other', 'app'), false],
+  ])('follows a file that %s', (_, client, isRemoved) => {
+    const { list, text } = replicaWith()
+    list.load(fileOf({ clients: [client] }))
+    expect([list.rejection, list.isRemoved(APP.publicKey)]).toEqual([null, isRemoved])
+    expect(list.isRemoved(client.publicKey)).toBe(false)
+    expect(parseClusterFile(list.writtenTo(text))).toEqual(
+      parseClusterFile(fileOf({ clients: [client] })),
+    )
+  })
+
+  it('removes no key while any key is accepted', () => {
+    const { list } = replicaWith(fileOf({ allowAnonymousClients: true }))
+    list.load(fileOf({ allowAnonymousClients: true, clients: [] }))
+    expect(list.isRemoved(APP.publicKey)).toBe(false)
   })
 
   it.each([
@@ -58,8 +92,6 @@ describe('the client list of a running replica', () => {
     ['names a root', fileOf({ genesis: newGenesis(toHex(NEW.publicKey)) }), /root/],
     ['swaps a replica key', fileOf({ nodes: NODES.with(3, keyOf('n4', 'x')) }), /replica keys/],
     ['allows any client', fileOf({ allowAnonymousClients: true }), /allowAnonymousClients/],
-    ['removes a client', fileOf({ clients: [NEW] }), /the client app/],
-    ['swaps a client key', fileOf({ clients: [keyOf('app', 'new')] }), /the client app/],
   ])('ignores a file that %s, until it is corrected', (_, text, cause) => {
     const { list, accepts } = replicaWith()
     list.load(text)
