@@ -65,12 +65,19 @@ interface FirstSample {
   readonly expected: { readonly now: unknown; readonly past: unknown; readonly leased: unknown }
 }
 
-const LATER = releasesWith('raft-store')
-const WITH_TABLES = releasesWith('raft-tables')
-const WITH_INDEXES = releasesWith('raft-indexes')
-const WITH_PARTIES = releasesWith('pbft-parties')
-const WITHOUT_ROOT = releasesWith('pbft-rootless')
-const WITH_DEFINED = releasesWith('raft-defined')
+/** The first and the last release with this sample, or all of them with `QUORATE_TESTS=all`. */
+function sampled(name: string): string[] {
+  const all: string[] = releasesWith(name)
+  if (process.env.QUORATE_TESTS === 'all') return all
+  return all.filter((_, at) => at === 0 || at === all.length - 1)
+}
+
+const LATER = sampled('raft-store')
+const WITH_TABLES = sampled('raft-tables')
+const WITH_INDEXES = sampled('raft-indexes')
+const WITH_PARTIES = sampled('pbft-parties')
+const WITHOUT_ROOT = sampled('pbft-rootless')
+const WITH_DEFINED = sampled('raft-defined')
 const ROOT = join(import.meta.dirname, '../..')
 const NOT_PERMITTED = 6
 
