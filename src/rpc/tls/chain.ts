@@ -54,6 +54,7 @@ export class ChainChecker {
   readonly #authorities: readonly X509Certificate[]
   /** The trusted authorities whose own issuer is not trusted. As in Go, a chain may end at them. */
   readonly #intermediates: readonly X509Certificate[]
+  readonly #own: readonly X509Certificate[]
   readonly #lists: readonly RevocationList[]
   #foreign: readonly RevocationList[]
 
@@ -68,6 +69,7 @@ export class ChainChecker {
       (one) =>
         one.ca && !one.checkIssued(one) && !authorities.some((other) => isSignedBy(one, other)),
     )
+    this.#own = own
     this.#lists = lists
     const known = [...own, ...authorities]
     this.#foreign = lists.filter(
@@ -112,7 +114,9 @@ export class ChainChecker {
       if (presented.includes(one)) break
       if (presented.push(one) > PRESENTED_MAX) return `has a chain of more than ${PRESENTED_MAX}`
     }
-    const chain = this.#chainOf(leaf, [...this.#authorities, ...presented.filter(({ ca }) => ca)])
+    // The sender can omit a revoked CA above a trusted one, but our own chain may have it.
+    const others = [...presented, ...this.#own].filter(({ ca }) => ca)
+    const chain = this.#chainOf(leaf, [...this.#authorities, ...others])
     // Compare the names first, or each handshake would hash every foreign list.
     this.#foreign = this.#foreign.filter(
       (list) =>
@@ -129,12 +133,12 @@ export class ChainChecker {
     // OpenSSL does not check the dates of an intermediate authority at the end of a chain.
     if (trusted.length > 0)
       return trusted.some(isCurrent) ? null : 'has a CA that has expired, or is not valid yet'
-    // Node 24.21 discards the intermediate certificates of a client.
+    // Node 24.21 discards the intermediate certificates of a client, and Deno those of both sides.
     const mayBeRevoked = this.#lists.some(
       (list) => list.serials.size > 0 && !chain.some((link) => covers(list, link)),
     )
     return mayBeRevoked || !this.#intermediates.every(isCurrent)
-      ? `has intermediate CAs that Node ${process.versions.node} does not reveal: add them to the CA file`
+      ? 'has intermediate CAs that this runtime does not reveal: add them to the CA file'
       : null
   }
 

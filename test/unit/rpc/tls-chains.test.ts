@@ -149,6 +149,21 @@ it('rejects a chain with missing certificates only if a list could revoke them',
   expect(await problemWith('root')).toContain('add them to the CA file')
 })
 
+it.each<[Name, string, string | null]>([
+  ['root', '7f', null],
+  ['root', SERIAL, 'is revoked with its CA'],
+  ['issuing', SERIAL, 'is revoked with its CA'],
+])(
+  'completes a chain with our own, given the CA %s and a list with %s',
+  async (ca, serial, problem) => {
+    const leaf = new X509Certificate((await cas.issuing.issue()).cert)
+    const lists = readRevocationLists({ text: await cas.root.revoke([serial]) })
+    const own = WHOLE.map((name) => new X509Certificate(cas[name].cert))
+    const checker = new ChainChecker([new X509Certificate(cas[ca].cert)], lists, own)
+    expect(checker.problemOf(leaf)).toBe(problem)
+  },
+)
+
 it.each<[string, Setup, number]>([
   ['a trusted CA', { trusted: ['issuing', 'sibling'], lists: { sibling: '7f' } }, 0],
   ["a trusted CA's issuer", { trusted: ['issuing'], lists: { middle: '7f' } }, 0],
