@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import type { Configuration } from '../../../src/consensus/contract.js'
 import type { AnyChange, ChangeOutcome } from '../../../src/consensus/member-change.js'
-import { replaceMember, setJoinToken } from '../../../src/node/members/changes.js'
+import { executeChange, replaceMember, setJoinToken } from '../../../src/node/members/changes.js'
 import { nodeOf, type RaftParts } from '../../support/fake-node.js'
 
 const configuration: Configuration = {
@@ -68,4 +68,19 @@ it('a follower that does not know a member yet names the leader', async () => {
   const token = { peerUrl: 'http://n2:1', tokenHash: new Uint8Array(32) }
   for (const outcome of [replace(), setJoinToken(nodeOf(replica), token, 1_000)])
     expect(await outcome).toEqual({ type: 'NotLeader', leader: 'n3' })
+})
+
+it("another member's IPv6 address is proposed in that member's spelling", async () => {
+  const { asked, replica } = leader('n2', { connected: true })
+  const [taken, peerUrls] = [['http://[::1]:1'], ['http://[0::1]:1']]
+  Object.assign(replica, { list: [{ id: 'n2', peerUrls: taken }] })
+  const add = { type: 'Add', name: '', peerUrls, promotes: true } as const
+  for (const change of [
+    { ...add, replaces: null },
+    { type: 'Readdress', id: 'n1', peerUrls },
+    { ...add, replaces: 'n2' },
+    { type: 'Readdress', id: 'n2', peerUrls },
+  ] as const)
+    await executeChange(nodeOf(replica), change, 1_000)
+  expect(asked).toMatchObject([taken, taken, peerUrls, peerUrls].map((one) => ({ peerUrls: one })))
 })
