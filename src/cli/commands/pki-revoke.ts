@@ -48,7 +48,7 @@ export async function revokeInPki(names: readonly string[], flags: RevokeFlags):
     print(`${name}: revoked the current certificate${earlier}`)
   }
   print(`Copy ${file} to every node, gateway and client, into the directory of its CA file.`)
-  print('Then restart the nodes one at a time, because open connections are not checked again.')
+  print('They then close their connections to the holders of these certificates.')
   print('To keep using a name, run `quorate pki renew NAME --new-key`.')
   print('Certificates that Quorate 0.8.0 or earlier replaced are unknown. They need a new CA.')
   if (pathExists(join(dir, CLUSTER_FILE)))

@@ -114,6 +114,7 @@ export class TlsAcceptor {
     const { credentials, objection } = this.#tls
     const problem = credentials.problemOf(socket)
     if (problem !== null) return this.#reject(`it ${problem}`, socket)
+    credentials.closeWhenRevoked(socket)
     const found = objection?.(certificate, socket.remoteAddress ?? '') ?? null
     if (!(found instanceof Promise)) return this.#settle(found, socket)
     found.then(

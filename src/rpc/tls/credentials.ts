@@ -23,6 +23,7 @@ import {
   readRevocationLists,
   TlsError,
 } from './pem.js'
+import { RevocationWatch } from './revocation-watch.js'
 
 export interface CredentialsOptions {
   /** Our certificate, followed by its intermediate certificates. */
@@ -68,9 +69,13 @@ export class Credentials {
   readonly #options: CredentialsOptions
   readonly #events: CredentialsEvents | null
   readonly #files: readonly string[]
+  readonly #listFiles: readonly string[]
+  readonly #watch = new RevocationWatch(() => this.#pollLists())
   #material: Material
   /** The files' inodes, sizes and times when they were last read. */
   #seen: string
+  /** The same for the revocation lists that are in use. */
+  #listsInUse: string
   /** The checker whose foreign lists have been reported. */
   #reported: ChainChecker | null = null
 
@@ -79,12 +84,11 @@ export class Credentials {
     this.#options = options
     this.#events = events
     const { cert, key, ca, crl } = options
-    const files = [cert, key, ca, crl, listBeside(ca)]
-      .flat()
-      .flatMap((pem) => (pem !== undefined && 'file' in pem ? [pem.file] : []))
-    this.#files = [...new Set(files)]
+    this.#listFiles = filesOf([crl, listBeside(ca)].flat())
+    this.#files = [...filesOf([cert, key, ca]), ...this.#listFiles]
     // Record the files' metadata before reading them, so that a change in between is noticed later.
     this.#seen = fileStampOf(this.#files)
+    this.#listsInUse = fileStampOf(this.#listFiles)
     this.#material = materialOf(options)
   }
 
@@ -137,12 +141,25 @@ export class Credentials {
     return problem
   }
 
+  /** Closes a connection that `problemOf` has just accepted once a changed list rejects it. */
+  closeWhenRevoked(socket: TLSSocket): void {
+    if (this.#listFiles.length > 0) this.#watch.add(socket, this.#material.checker)
+  }
+
+  /** Reloads only for a changed list, or a half-replaced certificate and key would be reported. */
+  #pollLists(): ChainChecker {
+    const isChanged = fileStampOf(this.#listFiles) !== this.#listsInUse
+    return (isChanged ? this.#current() : this.#material).checker
+  }
+
   #current(): Material {
     const look = fileStampOf(this.#files)
     if (look === this.#seen) return this.#material
     this.#seen = look
+    const lists = fileStampOf(this.#listFiles)
     try {
       this.#material = materialOf(this.#options)
+      this.#listsInUse = lists
       this.#events?.renewed?.()
     } catch (error) {
       this.#events?.damaged?.(messageOf(error))
@@ -204,6 +221,10 @@ function isMissing(file: string): boolean {
   } catch (error) {
     return systemCode(error) === 'ENOENT'
   }
+}
+
+function filesOf(pems: readonly (Pem | undefined)[]): string[] {
+  return [...new Set(pems.flatMap((pem) => (pem !== undefined && 'file' in pem ? [pem.file] : [])))]
 }
 
 /** Fingerprints the files' metadata. It follows symlinks, which Kubernetes volumes swap. */

@@ -46,6 +46,7 @@ export function connectTls(host: string, way: Way, tls: ClientTls): TLSSocket {
       if (error !== undefined) return error
       const problem = credentials.problemOf(socket)
       if (problem !== null) return new Error(`its certificate ${problem}`)
+      if (!skipVerify) credentials.closeWhenRevoked(socket)
       const why = objection?.(new X509Certificate(certificate.raw)) ?? null
       return why === null ? undefined : new Error(why)
     },

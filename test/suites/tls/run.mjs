@@ -64,7 +64,6 @@ async function stolenMemberKey(site) {
   for (const line of [REVOKE, NEW_KEY]) await site.run('.', line)
   site.install('n2', 'pki')
   for (const name of [...site.members, 'alice']) site.copy(name, 'pki/ca.crl')
-  await site.rollingRestart('n2')
   for (const machine of stolen) await expectAccepted(site, machine, 'n2', false)
   await expectAccepted(site, 'n2', 'n2', true)
 }
@@ -79,12 +78,8 @@ async function stolenClientKey(site) {
   await bob.put('bob', 'before')
   await revoke(site, 'bob')
   await expectAccepted(site, 'bob', 'bob', false)
-  await bob.put('bob', 'on an open connection')
-  await site.rollingRestart()
-  await assert.rejects(bob.put('bob', 'after the restart'))
+  await eventually(() => assert.rejects(bob.put('bob', 'on an open connection')))
   await bob.close()
-  const { value } = await (await site.clientOf('alice')).get('bob')
-  assert.equal(Buffer.from(value).toString(), 'on an open connection')
 }
 
 async function gateway(site) {
@@ -123,11 +118,12 @@ async function autoJoin(site) {
 /** The others must not connect to a revoked member either, or it would still receive the log. */
 async function revokedMember(site) {
   await revoke(site, 'n4')
+  const expectRejected = async () =>
+    assert.match(await site.asAlice('status'), /n4.*\n +cause: .*its certificate is revoked/)
+  await eventually(expectRejected)
   await site.nodes.get('n4').stop('SIGTERM')
   const n4 = site.serve('n4')
-  await eventually(async () =>
-    assert.match(await site.asAlice('status'), /n4.*\n +cause: .*its certificate is revoked/),
-  )
+  await eventually(expectRejected)
   assert.doesNotMatch(n4.log, /ready to serve/)
   const ofClient = await site.attempt('alice', `${PUT} --endpoints ${addressOf('n4')}:2379`)
   assert.match(ofClient.text, /its certificate is revoked/)

@@ -20,8 +20,9 @@ import { createServer } from '../../../src/rpc/server.js'
 import { type ServerTls, TlsAcceptor } from '../../../src/rpc/tls/acceptor.js'
 import { alertOf } from '../../../src/rpc/tls/alerts.js'
 import { Credentials, type CredentialsOptions } from '../../../src/rpc/tls/credentials.js'
-import type { ClientTls } from '../../../src/rpc/tls/dial.js'
+import { type ClientTls, connectTls as dialTls } from '../../../src/rpc/tls/dial.js'
 import { serialsIn } from '../../../src/rpc/tls/pem.js'
+import { POLL_INTERVAL_MS } from '../../../src/rpc/tls/revocation-watch.js'
 import { type Security, unary } from '../../../src/rpc/types.js'
 import { Authority, type Wanted, writePair } from '../../support/certificates.js'
 import { echo } from './support.js'
@@ -288,6 +289,45 @@ describe('a port with TLS', () => {
     expect((await open(session)).text).toBe('closed')
     expect((await open()).text).toBe('closed')
     expect(rejected.join()).toMatch(/CN=alice.*revoked.*CN=alice.*revoked/)
+  })
+
+  it.each([
+    ['server', 'the certificate'],
+    ['server', 'its CA'],
+    ['caller', 'the certificate'],
+    ['caller', 'its CA'],
+  ])("closes an open connection when the %s's list revokes %s", async (side, what) => {
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+    closing.push(() => vi.useRealTimers())
+    const issuer = await ca.authorize('Issuer', '7f')
+    const { cert, key, serialNumber } = await issuer.issue()
+    const chain = { cert: { text: `${cert}\n${issuer.cert}` }, key: { text: key } }
+    const file = join(dir, 'changing.crl')
+    writeFileSync(file, await issuer.revoke([]))
+    const checking = await credentialsOf({}, { crl: { file } })
+    const open = async (other: Credentials) => {
+      const [ofServer, ofCaller] = side === 'server' ? [checking, other] : [other, checking]
+      const { port } = await serve({ credentials: ofServer, clientAuth: true })
+      const socket = dialTls('127.0.0.1', { port }, { credentials: ofCaller })
+      closing.push(() => socket.destroy())
+      const closed = new Promise((resolve) => socket.on('error', () => {}).once('close', resolve))
+      const request = () => {
+        socket.write('GET /a HTTP/1.1\r\nHost: a\r\n\r\n')
+        return Promise.race([once(socket, 'data').then(() => 'open'), closed.then(() => 'closed')])
+      }
+      expect(await request()).toBe('open')
+      return () => request().catch(() => 'closed')
+    }
+    const revoked = await open(await credentialsOf({}, chain))
+    const valid = await open(await credentialsOf())
+    const install = (list: string | Uint8Array) => {
+      writeFileSync(file, list)
+      vi.advanceTimersByTime(2 * POLL_INTERVAL_MS)
+    }
+    install('no list')
+    expect(await revoked()).toBe('open')
+    install(await (what === 'its CA' ? ca.revoke(['7f']) : issuer.revoke([serialNumber])))
+    expect([await revoked(), await valid()]).toEqual(['closed', 'open'])
   })
 
   it('still identifies the server after the check of its chain', async () => {
