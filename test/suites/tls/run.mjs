@@ -63,6 +63,7 @@ async function stolenMemberKey(site) {
 
   for (const line of [REVOKE, NEW_KEY]) await site.run('.', line)
   site.install('n2', 'pki')
+  await site.restart('n2')
   for (const name of [...site.members, 'alice']) site.copy(name, 'pki/ca.crl')
   for (const machine of stolen) await expectAccepted(site, machine, 'n2', false)
   await expectAccepted(site, 'n2', 'n2', true)
