@@ -1,5 +1,6 @@
 # Written by `node scripts/chart.mjs` from deploy/helm/quorate.
-# Three members behind the Service `quorate`, without TLS: every pod that reaches it can read and write all keys.
+# Three members behind the Service `quorate`, with insecure=true: every pod that reaches it can read and write all
+# keys. For TLS, render the chart yourself, as docs/helm.md describes.
 #
 #   kubectl create secret generic quorate-cluster --from-literal=secret="$(openssl rand -hex 32)"
 #   kubectl apply --filename deploy/kubernetes.yaml

@@ -6,7 +6,8 @@ import { onPath } from './on-path.mjs'
 
 const CHART = 'deploy/helm/quorate'
 const HEADER = `# Written by \`node scripts/chart.mjs\` from ${CHART}.
-# Three members behind the Service \`quorate\`, without TLS: every pod that reaches it can read and write all keys.
+# Three members behind the Service \`quorate\`, with insecure=true: every pod that reaches it can read and write all
+# keys. For TLS, render the chart yourself, as docs/helm.md describes.
 #
 #   kubectl create secret generic quorate-cluster --from-literal=secret="$(openssl rand -hex 32)"
 #   kubectl apply --filename deploy/kubernetes.yaml
@@ -18,7 +19,7 @@ const HEADER = `# Written by \`node scripts/chart.mjs\` from ${CHART}.
 `
 
 function manifest() {
-  const args = ['template', 'quorate', CHART, '--set', 'hooks=false']
+  const args = ['template', 'quorate', CHART, '--set', 'hooks=false,insecure=true']
   args.push('--set', 'compaction.retention=5m,compaction.whenFull=true')
   // Versions of helm differ in their empty lines.
   return HEADER + execFileSync('helm', args, { encoding: 'utf8' }).replace(/^(# Source.*)?\n/gm, '')

@@ -45,8 +45,10 @@ tls:
   secret: ''
   # Or an issuer of cert-manager, such as { name: my-ca, kind: ClusterIssuer }.
   issuerRef: {}
-  # Whether clients need a certificate of the same authority.
+  # Whether clients need a certificate of the same authority. Otherwise set rootPasswordSecret.
   clientAuth: true
+# Accepts a client port without TLS or without authentication. The chart needs this or tls.
+insecure: false
 
 backup:
   # In the format of cron, such as '0 3 * * *'. Default: no backups.

@@ -38,11 +38,13 @@ writeFileSync(join(PARENT, 'Chart.yaml'), 'apiVersion: v2\nname: parent\nversion
 
 /**
  * The values go through a file, where helm reads numbers as floats, as it does with `--reuse-values`. Under the key
- * `quorate` they are for the chart as a dependency.
+ * `quorate` they are for the chart as a dependency. Values without `tls` get `insecure`, unless they set it.
  */
 function argumentsOf(args, values) {
   const file = join(scratch, 'values.json')
-  writeFileSync(file, JSON.stringify(values))
+  const accepted = (own) => ('tls' in own ? own : { insecure: true, ...own })
+  const all = 'quorate' in values ? { quorate: accepted(values.quorate) } : accepted(values)
+  writeFileSync(file, JSON.stringify(all))
   return [...args, 'quorate' in values ? PARENT : CHART, '--namespace', 'shop', '--values', file]
 }
 
@@ -112,7 +114,7 @@ const VARIANTS = {
     rootPasswordSecret: 'root',
     backup,
   },
-  'TLS for everybody': { tls: { secret: 'own', clientAuth: false } },
+  'TLS for everybody': { tls: { secret: 'own', clientAuth: false }, insecure: true },
   'a restore': { restore: { from: 'old/monday.db' }, backup: { ...backup, existingClaim: 'old' } },
   'an archive': {
     archive: { to: 's3://bucket/app?endpoint=http://127.0.0.1:1', credentialsSecret: 's3' },
@@ -191,8 +193,22 @@ for (const [values, reason] of [
   [{ image: { digest: 'latest' } }, /digest/],
   [{ fullnameOverride: 'a.b' }, /no dot/],
   [{ peerAuth: 'optional', tls: { secret: 'own' } }, /cannot go with/],
+  [{ insecure: false }, /everything: set tls.secret or tls.issuerRef, .* insecure=true/],
+  [{ insecure: null }, /insecure=true/],
+  [{ quorate: { insecure: false } }, /insecure=true/],
+  [{ insecure: 'false' }, /insecure/],
+  [{ insecure: false, rootPasswordSecret: 'root' }, /unencrypted: set tls.secret/],
+  [{ tls: { secret: 'own', clientAuth: false } }, /or rootPasswordSecret, .* insecure=true/],
 ])
   test(`refuses ${JSON.stringify(values)}`, () => assert.throws(() => render(values), reason))
+
+test('members accept an open port only if the values do', async () => {
+  for (const name of ['cert-manager', 'TLS with users'])
+    assert.equal(variablesOf(render(VARIANTS[name])).QUORATE_INSECURE, undefined)
+  const installed = find(render({}), 'StatefulSet')
+  const upgrade = renderBeside(installed, { insecure: false }, '--is-upgrade')
+  await assert.rejects(upgrade, /restore a backup as a new release .* insecure=true/)
+})
 
 test('the manifest and the versions are current', () => {
   run(process.execPath, ['scripts/chart.mjs', '--check'])

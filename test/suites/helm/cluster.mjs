@@ -29,7 +29,8 @@ export class Cluster {
   }
 
   async install(count, flags = '') {
-    await this.#namespace.sh(`helm install ${this.name} ${CHART} --set replicas=${count} ${flags}`)
+    const values = `--values values.yaml --set replicas=${count} ${flags}`
+    await this.#namespace.sh(`helm install ${this.name} ${CHART} ${values}`)
     await this.assertCannotBootstrap()
     return this.settled(count)
   }

@@ -35,6 +35,8 @@ export class Namespace {
     mkdirSync(this.folder)
     for (const name of ['deploy', 'examples'])
       symlinkSync(join(ROOT, name), join(this.folder, name))
+    // The values that the page's commands name. A scenario with TLS replaces them.
+    this.write('values.yaml', 'insecure: true\n')
     copyFileSync(this.kubernetes.env.KUBECONFIG, this.#env.KUBECONFIG)
     await this.sh(`kubectl create namespace ${this.name}`)
     await this.sh(`kubectl config set-context --current --namespace ${this.name}`)

@@ -49,3 +49,14 @@
 {{- fail "an upgrade cannot turn TLS on or off: keep the values of tls, or restore a backup as a new release" }}
 {{- end }}
 {{- end }}
+
+{{- /* The rule of `quorate serve`, which would otherwise fail in every pod. */}}
+{{- if not .Values.insecure }}
+{{- if not (include "quorate.tlsSecret" .) }}
+{{- $risk := empty .Values.rootPasswordSecret | ternary "every pod that reaches the client port reads and writes everything" "passwords and data cross the network unencrypted" }}
+{{- $fix := include "quorate.installed" . | fromJson | empty | ternary "set tls.secret or tls.issuerRef" "restore a backup as a new release with tls.secret or tls.issuerRef" }}
+{{- fail (printf "without TLS, %s: %s, or accept the risk with insecure=true" $risk $fix) }}
+{{- else if not (or .Values.tls.clientAuth .Values.rootPasswordSecret) }}
+{{- fail "every pod that reaches the client port reads and writes everything: set tls.clientAuth=true or rootPasswordSecret, or accept the risk with insecure=true" }}
+{{- end }}
+{{- end }}

@@ -30,7 +30,7 @@
 {{- $env = set $env "QUORATE_TRUSTED_CA_FILE" "/etc/quorate/tls/ca.crt" }}
 {{- end }}
 {{- end }}
-{{- if not (and $tls (or .Values.tls.clientAuth .Values.rootPasswordSecret)) }}
+{{- if .Values.insecure }}
 {{- $env = set $env "QUORATE_INSECURE" "true" }}
 {{- end }}
 {{- if .Values.rootPasswordSecret }}

@@ -60,7 +60,7 @@ export async function tlsAndPassword(namespace) {
   await namespace.sh(`kubectl create secret generic root --from-literal=password='${PASSWORD}'`)
   const user = { name: 'root', password: PASSWORD }
   const cluster = new Cluster(namespace, 'quorate', { tls, user })
-  const values = '--set tls.secret=tls,rootPasswordSecret=root,backup.schedule=@yearly'
+  const values = '--set rootPasswordSecret=root,backup.schedule=@yearly'
   const refusesStrangers = async () => {
     const read = (options) =>
       new Cluster(namespace, 'quorate', options).withClient((client) => client.get('key'))
@@ -88,7 +88,7 @@ export async function tlsAndPassword(namespace) {
   await refusesStrangers()
 }
 
-/** The certificate is also valid in the `others` namespaces. Returns the files, for a client. */
+/** Sets it in values.yaml. It is also valid in the `others` namespaces. Returns the files, for a client. */
 export async function createTlsSecret(namespace, others = []) {
   const names = [namespace, ...others].flatMap((one) => [
     ...namesOf('quorate', one),
@@ -100,6 +100,7 @@ export async function createTlsSecret(namespace, others = []) {
     -addext basicConstraints=CA:false -addext extendedKeyUsage=serverAuth,clientAuth \\
     -addext 'subjectAltName=${names.map((name) => `DNS:${name}`)}'`)
   await namespace.sh('kubectl create secret generic tls --from-file ca.crt,tls.crt,tls.key')
+  namespace.write('values.yaml', 'tls: { secret: tls }\n')
   const file = (name) => join(namespace.folder, name)
   return { caFile: file('ca.crt'), certFile: file('tls.crt'), keyFile: file('tls.key') }
 }

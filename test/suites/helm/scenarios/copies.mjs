@@ -18,9 +18,8 @@ export const copyWithTls = (namespace) => rehearse(namespace, true)
 async function rehearse(namespace, hasTls) {
   const other = new Namespace(namespace.kubernetes, `${namespace.name}-drill`)
   const options = hasTls ? { tls: await createTlsSecret(namespace, [other]) } : {}
-  const values = hasTls ? '--set tls.secret=tls' : ''
   const [original, copied] = [namespace, other].map((one) => new Cluster(one, 'quorate', options))
-  const ids = await original.install(3, values)
+  const ids = await original.install(3)
 
   const drill = async () => {
     copied.acknowledged = [...original.acknowledged]
@@ -33,7 +32,8 @@ async function rehearse(namespace, hasTls) {
       await other.sh(
         `cd ${namespace.folder} && kubectl create secret generic tls --from-file ca.crt,tls.crt,tls.key`,
       )
-    await other.follow(HEADING, { edit: (step) => `${step} ${values}` })
+    await other.sh(`cp ${namespace.folder}/values.yaml .`)
+    await other.follow(HEADING)
     if (hasTls) {
       await copied.assertWaiting(PODS)
       // A member that had heard of a later start of itself would not come back.

@@ -108,7 +108,7 @@ export async function rollingUpgrade(namespace) {
     await isUnchanged()
 
     await namespace.sh('helm uninstall quorate')
-    await namespace.sh(`helm install quorate ${CHART}`)
+    await namespace.sh(`helm install quorate ${CHART} --values values.yaml`)
     await isUnchanged()
   })
 }

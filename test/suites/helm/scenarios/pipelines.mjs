@@ -35,6 +35,7 @@ export async function dependency(namespace) {
 
   writeParent(namespace, ROOT)
   const quorate = {
+    insecure: true,
     image: { digest: DIGEST },
     podLabels: { team: 'shop' },
     jobs: { annotations: { team: 'shop' }, podAnnotations: { 'sidecar.istio.io/inject': 'false' } },
@@ -63,7 +64,8 @@ export async function dependency(namespace) {
 
 /** What Argo CD does with the output: it runs the hooks that precede an installation or upgrade, and applies the rest. */
 async function sync(namespace, values) {
-  const render = () => namespace.sh(`helm template quorate ${CHART} --set ${values}`)
+  const render = () =>
+    namespace.sh(`helm template quorate ${CHART} --values values.yaml --set ${values}`)
   const output = await render()
   assert.equal(await render(), output)
   const objects = parseAllDocuments(output).map((document) => document.toJS())
@@ -112,11 +114,16 @@ export function releasedChart(namespace) {
   return fromRelease(namespace, cluster, 3, {
     install: () =>
       namespace.sh(`helm install quorate ${checkout}/${CHART} --set backup.schedule=@yearly`),
-    upgrade: () => cluster.upgrade(''),
+    async upgrade() {
+      await assert.rejects(cluster.upgrade(''), /as a new release .* insecure=true/)
+      await cluster.upgrade('--set insecure=true')
+    },
     async afterwards() {
       await namespace.sh('kubectl exec quorate-0 -- quorate upgrade finish')
       // Without `--reuse-values`, the defaults are those of this chart.
-      await namespace.sh(`helm upgrade quorate ${CHART} --set backup.schedule=@yearly`)
+      await namespace.sh(
+        `helm upgrade quorate ${CHART} --set backup.schedule=@yearly,insecure=true`,
+      )
       await cluster.replace('quorate-0', 3)
       await namespace.runJob('now', 'quorate-backup')
     },
@@ -127,7 +134,8 @@ export function releasedDependency(namespace) {
   const deploy = async (checkout) => {
     writeParent(namespace, checkout)
     await namespace.sh('helm dependency update ./shop')
-    await namespace.sh('helm upgrade --install shop ./shop --set quorate.replicas=1')
+    const insecure = checkout === ROOT ? ',quorate.insecure=true' : ''
+    await namespace.sh(`helm upgrade --install shop ./shop --set quorate.replicas=1${insecure}`)
   }
   return fromRelease(namespace, new Cluster(namespace, 'shop-quorate'), 1, {
     install: () => deploy(namespace.kubernetes.released),
