@@ -7,7 +7,7 @@ import { LocalProcess } from '../../../src/cli/local/process.js'
 import { freePorts } from '../../support/ports.js'
 
 /** The headings of the manual's configurations. */
-export const RECIPES = ['HAProxy, TCP', 'HAProxy, gRPC', 'nginx, TCP', 'nginx, gRPC'] as const
+export const RECIPES = ['HAProxy, TCP', 'nginx, TCP', 'nginx, gRPC'] as const
 export type Recipe = (typeof RECIPES)[number]
 
 export interface Backend {
@@ -19,6 +19,14 @@ export interface RunningProxy {
   readonly endpoint: string
   stop(): Promise<unknown>
 }
+
+/** The manual advises against HAProxy's gRPC mode because of other clients. Quorate's must still be safe. */
+export const inGrpcMode = (haproxyRecipe: string): string =>
+  haproxyRecipe
+    .replace('mode tcp', 'mode http')
+    .replace('bind :2379', '$& proto h2')
+    .replace('rise 1', '$& proto h2')
+    .replaceAll('port 2381', '$& check-proto h1')
 
 const PAGE = readFileSync(join(import.meta.dirname, '../../../docs/proxies.md'), 'utf8')
 
@@ -63,7 +71,6 @@ export async function startProxy(
 
 function withoutTls(text: string): string {
   return text
-    .replace(/ssl crt .* alpn h2/g, 'proto h2')
     .replace(/^.*ssl_.*\n/gm, '')
     .replace(' ssl ', ' ')
     .replace('grpcs:', 'grpc:')
