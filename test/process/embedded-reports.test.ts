@@ -99,7 +99,7 @@ it('only the member that differs is not ready, until it is mended', SLOW, async 
   for (const node of nodes) await expect.poll(() => warningsOf(node), POLL).toBe('')
 })
 
-it('a store without a client port reports a difference, and accepts writes', SLOW, async () => {
+it('a store without a client port stops writes if the states differ', SLOW, async () => {
   class Forgetful extends KvMachine {
     override applyInSteps = () => new Uint8Array()
   }
@@ -111,33 +111,26 @@ it('a store without a client port reports a difference, and accepts writes', SLO
   await node!.leaderKnown()
   await node!.client.put('a', '1')
   await expect.poll(() => warningsOf(node!), POLL).toMatch('of n3 differs')
-  for (const value of ['2', '3']) await node!.client.put('a', value)
-  expect((await node!.client.alarms()).alarms).toEqual([])
+  await expect.poll(async () => (await node!.client.alarms()).alarms, POLL).toHaveLength(1)
+  await expect(node!.client.put('a', '2')).rejects.toThrow('corrupt cluster')
 })
 
 it.each([
-  ['without a client port is reported', {}, true],
-  ['with a client port stops writes', { listenClient: '127.0.0.1:0' }, false],
-  ['of a strict node without a client port stops writes', { isStrict: true }, false],
-  ['and above a given one stops writes', { limits: { quotaBytes: 9e6 } }, false],
-])('a store above the default quota %s', SLOW, async (_, more, goesOn) => {
+  ['the default quota', {}],
+  ['a given quota', { limits: { quotaBytes: 9e6 } }],
+])('a store without a client port stops writes above %s', SLOW, async (_, more) => {
   const { root, peers, address } = await embedded(1)
   const options = { name: 'n1', peers, listenPeer: address('n1'), dataDir: join(root, 'n1') }
   // It gives the smallest default quota, of 8 MiB.
   const host = { ...realHost(), memory: new MemoryWatch(64 * 1024 * 1024, undefined, () => 0) }
-  const { isStrict, ...given } = { isStrict: undefined, ...options, ...more }
-  const node = await startNode({ ...toConfig(given), ...(isStrict && { isStrict }) }, { host })
+  const node = await startNode(toConfig({ ...options, ...more }), { host })
   onTestFinished(() => node.close())
   await node.status.readiness.started
   const client = localClient(node)
   const fill = async () => {
     for (let i = 0; i < 12; i++) await client.put('k', new Uint8Array(1e6))
   }
-  if (!goesOn) return await expect(fill()).rejects.toThrow('database space exceeded')
-  await fill()
-  await expect.poll(() => node.status.report().warnings.join(), POLL).toMatch('no quota stops it')
-  await client.compact((await client.put('k', '')).header!.revision)
-  await expect.poll(() => node.status.report().warnings, POLL).toEqual([])
+  await expect(fill()).rejects.toThrow('database space exceeded')
 })
 
 it('a blocked event loop is not logged as a slow disk', SLOW, async () => {

@@ -5,7 +5,6 @@ import type { ConfirmedBackups } from '../../server/confirmed-backups.js'
 import type { Backups } from '../../server/etcd/backups.js'
 import type { Wal } from '../../wal/wal.js'
 import type { Archiver } from '../archive/archiver.js'
-import { enforcesLimits } from '../config.js'
 import type { Node } from '../node.js'
 import { ArchiveRecord } from './archive-record.js'
 import { backupsOf, confirmedBackupsOf } from './backups.js'
@@ -18,8 +17,6 @@ import { StateChecks } from './state-checks.js'
 import { StoreMaintenance } from './store-maintenance.js'
 
 export class DataMaintenance {
-  /** Whether the default quota, low memory and a divergence stop writes, or are only reported. */
-  readonly isStrict: boolean
   readonly disk: DiskGuard
   readonly missing: MissingFiles
   readonly backups: Backups
@@ -39,17 +36,16 @@ export class DataMaintenance {
   readonly #node: Node
 
   constructor(node: Node) {
-    const { config, protocol } = node
+    const { protocol } = node
     const { kv, defined } = node.replica
     this.#node = node
-    this.isStrict = enforcesLimits(config) && kv !== null
     this.disk = new DiskGuard(node)
     this.missing = new MissingFiles(node)
     this.archiveRecord = new ArchiveRecord(node)
     this.ownBranches = new WrittenBranches(node)
     this.backups = backupsOf(node)
     this.confirmedBackups = confirmedBackupsOf(node, this.backups)
-    this.store = kv === null ? null : new StoreMaintenance(node, kv, this)
+    this.store = kv === null ? null : new StoreMaintenance(node, kv, this.disk)
     this.checks = protocol.certifiesState ? null : new StateChecks(node)
     this.replay = defined === null ? null : new ReplayCheck(node, defined)
   }

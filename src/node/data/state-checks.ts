@@ -78,9 +78,9 @@ export class StateChecks {
     if (this.#isChecking || !node.status.leaderKnown) return
     if (node.status.catchingUp() !== null) return
     this.#checkedAt = now
-    // If a divergence raises the CORRUPT alarm, the leader's periodic check suffices. Otherwise
-    // each member must check for itself.
-    if (node.data.isStrict && !isFirst && !differs && !node.replica.leads) return
+    // In the store, a divergence raises the CORRUPT alarm, so the leader's periodic check suffices.
+    // With a custom state machine, each member must check for itself.
+    if (node.replica.kv !== null && !isFirst && !differs && !node.replica.leads) return
     this.#isChecking = true
     this.check()
       .catch((error: unknown) => node.log.warn({ err: error }, 'states were not compared'))
@@ -128,7 +128,7 @@ export class StateChecks {
     }
     node.status.setDivergence(found)
     const corrupt = found.members
-    if (node.data.isStrict)
+    if (node.replica.kv !== null)
       await this.#raise(
         corrupt.length === 0 ? [UNKNOWN_MEMBER] : corrupt.map(etcdMembers(node.config).memberOf),
       )
