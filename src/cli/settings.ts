@@ -675,6 +675,7 @@ export const SETTINGS = {
   },
   insecure: {
     read: flag,
+    option: 'insecure',
     help: 'allow unauthenticated remote access to the client and peer ports',
   },
 } as const satisfies Record<string, Setting>

@@ -6,7 +6,6 @@ import { KvMachine } from '../machine/kv/kv-machine.js'
 import type { StateMachine } from '../machine/state-machine.js'
 import { dataRefused } from '../replica/errors.js'
 import type { Storage } from '../replica/storage.js'
-import { CallTally } from '../rpc/call-tally.js'
 import type { NodeConfig } from './config.js'
 import { machineMismatchError } from './data/machine-record.js'
 import { ownStartupRecord, witnessesNeeded } from './directory/new-key.js'
@@ -16,10 +15,9 @@ import type { Host } from './host/host.js'
 import { openTls } from './host/tls.js'
 import { CLOSE_GRACE_MS, type Lifecycle } from './life.js'
 import { Node } from './node.js'
-import { listenToClients, listenToPeers, type OpenPort } from './ports/listen.js'
+import { type ClientPorts, listenToClients, listenToPeers } from './ports/listen.js'
 import type { NodeProtocol, TaggedUnion } from './protocols/protocol.js'
 import { recordInitialCluster } from './start/initial-cluster.js'
-import { registerMetrics } from './status/metrics.js'
 
 interface Given {
   readonly machine?: StateMachine
@@ -32,8 +30,7 @@ export interface OpenedNode<M extends TaggedUnion, R extends TaggedUnion> {
   readonly node: Node
   readonly consensus: NodeProtocol<M, R>
   readonly storage: Storage<R>
-  /** The open client port. Null if the node has none. */
-  readonly clients: OpenPort | null
+  readonly clients: ClientPorts
   readonly peerEndpoint: string
 }
 
@@ -77,8 +74,7 @@ export async function open<M extends TaggedUnion, R extends TaggedUnion>(
   await life.nextTurn()
   // Listen first, to serve health checks and `status` while a long log is read.
   const clients = await listenToClients(node).catch(uncount)
-  if (clients === null) registerMetrics(node, new CallTally([]))
-  else life.atEnd('ports', () => clients.close(CLOSE_GRACE_MS))
+  life.atEnd('ports', () => clients.close(CLOSE_GRACE_MS))
 
   await recordInitialCluster(config, dataDir).catch(uncount)
   const storage = await openFiles({

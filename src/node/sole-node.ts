@@ -22,6 +22,10 @@ export function isSole(options: NodeOptions | SoleNodeOptions): options is SoleN
   return options.peers === undefined && options.listenPeer === undefined
 }
 
-export function soleConfig({ name = 'n1', ...options }: SoleNodeOptions): NodeConfig {
-  return toConfig({ ...options, name, listenPeer: ADDRESS, peers: { [name]: ADDRESS } }, false)
+export function soleConfig(options: SoleNodeOptions): NodeConfig {
+  return toConfig(asMember(options), false)
+}
+
+export function asMember({ name = 'n1', ...options }: SoleNodeOptions): NodeOptions {
+  return { ...options, name, listenPeer: ADDRESS, peers: { [name]: ADDRESS } }
 }

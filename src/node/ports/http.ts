@@ -13,7 +13,11 @@ import { createPages, type HealthPageParts } from '../../server/http/pages.js'
 import type { NodeConfig } from '../config.js'
 import { memoryMax } from '../host/memory.js'
 
-type HttpConfig = Pick<NodeConfig, 'http' | 'listenClients' | 'advertiseClients' | 'initialCluster'>
+type HttpConfig = Pick<
+  NodeConfig,
+  'http' | 'listenClients' | 'advertiseClients' | 'initialCluster'
+> &
+  Partial<Pick<NodeConfig, 'listenMetrics'>>
 
 export interface HttpParts extends HealthPageParts {
   /** Absent if this port serves no dashboard. */
@@ -71,8 +75,12 @@ export function httpListener(config: HttpConfig, parts: HttpParts): RequestListe
 }
 
 export function allowedCallersOf(config: HttpConfig): AllowedHostsAndOrigins {
-  const { http, listenClients, advertiseClients, initialCluster } = config
-  const addresses = [...initialCluster.map(({ address }) => address), ...listenClients]
+  const { http, listenClients, listenMetrics = [], advertiseClients, initialCluster } = config
+  const addresses = [
+    ...initialCluster.map(({ address }) => address),
+    ...listenClients,
+    ...listenMetrics,
+  ]
   const names = addresses.flatMap((address) => ('host' in address ? [address.host] : []))
   for (const address of advertiseClients) names.push(address.replace(/^https:\/\/|:\d+$/g, ''))
   return {

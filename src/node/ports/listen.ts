@@ -29,7 +29,7 @@ import { confirmQuorum } from '../requests/health.js'
 import { registerMetrics } from '../status/metrics.js'
 import { dashboardOf } from './dashboard.js'
 import { type CallerKind, etcdRoutes } from './etcd.js'
-import { httpListener } from './http.js'
+import { type HttpParts, httpListener } from './http.js'
 import { signatureGate } from './signature-gate.js'
 import { typedCommandPartsOf } from './typed-commands.js'
 
@@ -58,15 +58,34 @@ export async function listenToPeers(node: Node): Promise<OpenPort> {
   return { endpoint, close: (graceMs) => server.close(graceMs) }
 }
 
-/** Opens the client and metrics ports. Returns null without a client port. Throws NodeError. */
-export async function listenToClients(node: Node): Promise<OpenPort | null> {
+/** The client port and the metrics port, which close together. */
+export interface ClientPorts extends Omit<OpenPort, 'endpoint'> {
+  /** The client port's endpoint. Null if the node has none. */
+  readonly endpoint: string | null
+}
+
+/** Opens the client and metrics ports, if the node has them. Throws NodeError. */
+export async function listenToClients(node: Node): Promise<ClientPorts> {
+  const { listenClients, listenMetrics } = node.config
+  const clients = listenClients.length === 0 ? null : await openClientPort(node)
+  if (clients === null) registerMetrics(node, new CallTally([]))
+  try {
+    const probes = listenMetrics.length === 0 ? null : await openMetricsPort(node)
+    return {
+      endpoint: clients?.endpoint ?? null,
+      close: (graceMs) => Promise.all([clients?.close(graceMs), probes?.close(graceMs)]),
+    }
+  } catch (error) {
+    await clients?.close(0)
+    throw error
+  }
+}
+
+async function openClientPort(node: Node): Promise<OpenPort> {
   const { config, log, host } = node
-  if (config.listenClients.length === 0) return null
-  const { kv } = node.replica
-  const { metrics, notices, tables } = node.status
+  const { metrics, notices } = node.status
   const { network, memory, descriptorsMax } = host
   const onError = errorLog(log)
-  const { times } = metrics
   const routes = clientRoutes(node, 'remote')
   const tally = new CallTally(routes, {
     ms: notices.slow.requestMs,
@@ -75,11 +94,75 @@ export async function listenToClients(node: Node): Promise<OpenPort | null> {
   await node.life.nextTurn()
   registerMetrics(node, tally)
   await node.life.nextTurn()
+  const allowed = connectionLimitsFor(descriptorsMax)
+  const { connectionsMax, streamsPerConnectionMax } = config.limits
+  if ((connectionsMax ?? 0) > allowed.clients)
+    log.warn(
+      { connectionsMax, allowed: allowed.clients },
+      'the limit on open files allows fewer clients',
+    )
+  const onReserved = (bytes: number): void => void memory.isLow(bytes)
+  const limits = {
+    ...limitsWithin(CLIENT_PORT_LIMITS, memory.maxBytes),
+    connectionsMax: Math.min(connectionsMax ?? allowed.clients, allowed.clients),
+    streamsPerConnectionMax,
+    onReserved,
+  }
+  const dashboard = dashboardOf(node, routes, onError)
+  const gateway = { routes, tally, onReserved, jsonQueue: node.requests.queues.json }
+  const http1 = httpListener(config, { ...pagesOf(node), ...dashboard, ...gateway })
+  const secure = node.tls.clientPort === null ? {} : { tls: node.tls.clientPort }
+  const advice =
+    limits.connectionsMax < allowed.clients
+      ? 'raise --max-client-connections'
+      : RAISE_FILE_LIMIT_ADVICE
+  const onRejected = rejectionReporter({ log, metrics }, { port: 'client', ...limits, advice })
+  const ready = node.status.readiness.connectable
+  const options = { tally, limits, network, http1, onError, onRejected, ready, ...secure }
+  const shut = config.enableFaultInjection ? [] : stubFaultRoutes()
+  const server = createServer({ ...options, routes: withReflection([...routes, ...shut]) })
+  const bound = await bind(server, config.listenClients, 'the client port')
+  const endpoint = config.advertiseClients[0] ?? bound
+  node.members.listensAt(endpoint)
+  return { endpoint, close: (graceMs) => server.close(graceMs) }
+}
+
+async function openMetricsPort(node: Node): Promise<OpenPort> {
+  const { config, log, tls } = node
+  const { network, memory, descriptorsMax } = node.host
+  const limits = {
+    ...limitsWithin(CLIENT_PORT_LIMITS, memory.maxBytes),
+    connectionsMax: connectionLimitsFor(descriptorsMax).probes,
+    streamsPerConnectionMax: config.limits.streamsPerConnectionMax,
+    onReserved: (bytes: number): void => void memory.isLow(bytes),
+  }
+  const server = createServer({
+    routes: withReflection(healthRoutesOf(node)),
+    limits,
+    network,
+    onRejected: rejectionReporter(
+      { log, metrics: node.status.metrics },
+      { port: 'metrics', ...limits, advice: RAISE_FILE_LIMIT_ADVICE },
+    ),
+    http1: httpListener(config, { ...pagesOf(node), routes: [] }),
+    onError: errorLog(log),
+    ...(tls.clientPort === null ? {} : { tls: tls.clientPort }),
+  })
+  const endpoint = await bind(server, config.listenMetrics, 'the metrics port')
+  return { endpoint, close: (graceMs) => server.close(graceMs) }
+}
+
+/** Returns the sources of the health checks and of `/metrics`. */
+function pagesOf(node: Node): Omit<HttpParts, 'routes'> {
+  const { config } = node
+  const { kv } = node.replica
+  const { metrics, tables } = node.status
+  const { times } = metrics
   // With PBFT authentication, hide the tables' metrics. They name stored prefixes and queues, and
   // `/metrics` is unauthenticated.
   const shown = startsWithAuth(config.pbft?.genesis) ? null : tables
-  const pages = {
-    onError,
+  return {
+    onError: errorLog(node.log),
     notReady: () => node.status.notReady(),
     noQuorum: async () =>
       node.replica.running === null
@@ -98,58 +181,6 @@ export async function listenToClients(node: Node): Promise<OpenPort | null> {
     metrics: async () =>
       metrics.text(gaugesText((await shown?.gauges(node.life.clock.wall())) ?? [])),
   }
-  const allowed = connectionLimitsFor(descriptorsMax)
-  const { connectionsMax, streamsPerConnectionMax } = config.limits
-  if ((connectionsMax ?? 0) > allowed.clients)
-    log.warn(
-      { connectionsMax, allowed: allowed.clients },
-      'the limit on open files allows fewer clients',
-    )
-  const onReserved = (bytes: number): void => void memory.isLow(bytes)
-  const limits = {
-    ...limitsWithin(CLIENT_PORT_LIMITS, memory.maxBytes),
-    connectionsMax: Math.min(connectionsMax ?? allowed.clients, allowed.clients),
-    streamsPerConnectionMax,
-    onReserved,
-  }
-  const dashboard = dashboardOf(node, routes, onError)
-  const gateway = { routes, tally, onReserved, jsonQueue: node.requests.queues.json }
-  const http1 = httpListener(config, { ...pages, ...dashboard, ...gateway })
-  const secure = node.tls.clientPort === null ? {} : { tls: node.tls.clientPort }
-  const advice =
-    limits.connectionsMax < allowed.clients
-      ? 'raise --max-client-connections'
-      : RAISE_FILE_LIMIT_ADVICE
-  const onRejected = rejectionReporter({ log, metrics }, { port: 'client', ...limits, advice })
-  const ready = node.status.readiness.connectable
-  const options = { tally, limits, network, http1, onError, onRejected, ready, ...secure }
-  const shut = config.enableFaultInjection ? [] : stubFaultRoutes()
-  const server = createServer({ ...options, routes: withReflection([...routes, ...shut]) })
-  const bound = await bind(server, config.listenClients, 'the client port')
-  const endpoint = config.advertiseClients[0] ?? bound
-  node.members.listensAt(endpoint)
-  const servers = [server]
-  const close = (graceMs: number) => Promise.all(servers.map((one) => one.close(graceMs)))
-  if (config.listenMetrics.length === 0) return { endpoint, close }
-  const probeLimits = { ...limits, connectionsMax: allowed.probes }
-  const probes = createServer({
-    routes: withReflection(healthRoutesOf(node)),
-    limits: probeLimits,
-    network,
-    onRejected: rejectionReporter(
-      { log, metrics },
-      { port: 'metrics', ...probeLimits, advice: RAISE_FILE_LIMIT_ADVICE },
-    ),
-    http1: httpListener(config, { ...pages, routes: [] }),
-    onError,
-    ...secure,
-  })
-  await bind(probes, config.listenMetrics, 'the metrics port').catch(async (error: unknown) => {
-    await close(0)
-    throw error
-  })
-  servers.push(probes)
-  return { endpoint, close }
 }
 
 function errorLog(log: Log): (error: unknown, path: string) => void {

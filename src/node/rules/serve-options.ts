@@ -60,4 +60,5 @@ export const SERVE_OPTIONS: readonly ServeOption[] = [
   {"flag":"cors","option":"http.origins","accepts":{"type":"list"}},
   {"flag":"dashboard","option":"dashboard","accepts":{"oneOf":["off","read","write"]}},
   {"flag":"enable-fault-injection","option":"enableFaultInjection","accepts":{"type":"boolean"}},
+  {"flag":"insecure","option":"insecure","accepts":{"type":"boolean"}},
 ]

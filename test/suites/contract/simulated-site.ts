@@ -77,7 +77,10 @@ function siteOf(cluster: Cluster, isSeeded: boolean): Site {
       copyClusterFile(options.name, options.pbft?.clusterFile)
       const limits = { ...options.limits, ...SEGMENTS }
       return embed(
-        await startEmbeddedNode({ ...options, limits }, { host: machine.hostOf(outside) }),
+        await startEmbeddedNode(
+          { ...options, limits, insecure: true },
+          { host: machine.hostOf(outside) },
+        ),
         options,
       )
     },

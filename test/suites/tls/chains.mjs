@@ -108,6 +108,8 @@ function commandOf(program, name, dataDir) {
     `--listen-peer-urls ${url(name, 2380)} --initial-advertise-peer-urls ${url(name, 2380)}`,
     `--initial-cluster ${MEMBERS.map((one) => `${one}=${url(one, 2380)}`)}`,
     '--client-crl-file clients.crl',
+    // One CA signs members and clients. etcd 3.4 takes only one name, and starts without any.
+    ...(program === 'etcd' ? [] : [`--peer-cert-allowed-cn ${MEMBERS}`]),
   ].join(' ')
 }
 
