@@ -269,7 +269,7 @@ describe('a port that other machines can reach', () => {
     ],
     [
       { ...CLIENT, peerCertFile: 'c', peerKeyFile: 'k' },
-      'add --peer-trusted-ca-file, or --cluster-secret-file',
+      'add --peer-trusted-ca-file, or add --cluster-secret-file',
     ],
     [{ ...CLIENT, certFile: undefined, keyFile: undefined }, 'without --cert-file'],
     [{ ...CLIENT, ...PEER, keyFile: undefined }, '--key-file is missing'],
