@@ -20,12 +20,21 @@ export function indexedValuesText({ on }: IndexDefinition, row: unknown): string
   return place
 }
 
+/**
+ * True if the schema's output has other indexed values than `stored`, the text of the stored ones. A
+ * class instance counts only if it has the fields as properties, since a rewrite stores no others.
+ */
+export function readsDifferently(index: IndexDefinition, stored: string, read: unknown): boolean {
+  if (isPlainObject(read)) return indexedValuesText(index, read) !== stored
+  const hasFields = index.on.every((field) => Object.hasOwn(Object(read), field))
+  return hasFields && indexedValuesText(index, { ...Object(read) }) !== stored
+}
+
 /** A row that the schema rejects does not count as outdated, because every read of it fails. */
 export function isOutdated(index: IndexDefinition, text: string, schema: Schema<unknown>): boolean {
   const { row, dates } = parseStoredValue(text)
   const stored = indexedValuesText(index, row)
-  const read = schemaOutputOf(withDates(row, dates), schema)
-  return isPlainObject(read) && indexedValuesText(index, read) !== stored
+  return readsDifferently(index, stored, schemaOutputOf(withDates(row, dates), schema))
 }
 
 export const outdatedWarning = (index: IndexDefinition): string =>

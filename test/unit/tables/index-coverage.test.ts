@@ -86,6 +86,22 @@ it('serves queries if no row is outdated, and only warns of a later one', async 
   expect(await countFree(db)).toBe(0)
 })
 
+it('is checked if the schema returns a class instance that has the field', async () => {
+  class Account {
+    readonly plan: string
+    constructor({ plan }: { plan: string }) {
+      this.plan = plan
+    }
+  }
+  const { store } = await storeWith({ mail: 'z' })
+  const schema = User.transform((row) => new Account(row))
+  const db = store.open({ users: table(schema, { indexes }) as never as typeof layout.users })
+  await expect(countFree(db)).rejects.toMatchObject(INCOMPLETE)
+  expect(await db.read(({ users }) => users.by.mail.keyOf('z'))).toBe('z0')
+  await db.rewrite('users')
+  expect(await countFree(db)).toBe(1)
+})
+
 it('stays incomplete if the rewrite skips a row that it misses, but not for other rows', async () => {
   const { store, old } = await storeWith({ mail: 'A0' }, { mail: 7 })
   const db = store.open(layout)
