@@ -128,9 +128,13 @@ it('an update removes an unnamed field only if it is rejected, or of the variant
       const isLeft = drawn.shape === 'union' && from !== to && name === VARIANTS[from]
       if (isLeft || (!(name in after) && read({ ...after, [name]: value }) === undefined)) continue
       expect(after, name).toHaveProperty(name)
-      if (!NAMES.includes(name)) expect(after[name], name).toBe(value)
+      // A stored value gives way only if the row would read differently with it.
+      const isBlocked = !isDeepStrictEqual(read({ ...after, [name]: value }), read(after))
+      if (!NAMES.includes(name) || !isBlocked) expect(after[name], name).toBe(value)
       seen.kept++
     }
+    for (const name of NAMES.filter((name) => !(name in fields)))
+      expect(read(after)?.[name], name).toBe(read(stored)?.[name])
     for (const [name, value] of Object.entries(drawn.given)) {
       const { type } = drawn.fields[NAMES.indexOf(name)]!
       expect(read(after)?.[name], name).toBe(TYPES[type].parse(value))
