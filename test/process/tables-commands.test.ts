@@ -5,6 +5,7 @@ import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { z } from 'zod'
 import { readHolder } from '../../src/client/holder.js'
 import { createNode } from '../../src/index.js'
 import { DirectoryLock } from '../../src/node/directory/lock.js'
@@ -42,6 +43,16 @@ async function importing(dataDir: string) {
 }
 
 describe('the tables of a program that runs', () => {
+  it('list an index that misses defaulted rows as incomplete', async () => {
+    const { dataDir, tables } = await program()
+    const User = z.object({ zip: z.string(), plan: z.string().default('free') })
+    const users = indexed(table(User), { plan: { on: ['plan'] } })
+    const next = openTables({ dataDir }, { users }, { onError() {} })
+    onTestFinished(() => next.close())
+    await next.open()
+    await expect.poll(async () => (await tables('indexes')).stdout).toMatch(/plan +no +incomplete/)
+  })
+
   it('are counted, listed and edited', async () => {
     const { db, tables } = await program()
     expect((await tables()).stdout).toMatch(/^users +1 +zip$/m)

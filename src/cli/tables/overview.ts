@@ -86,10 +86,11 @@ export function removeCron(flags: TablesFlags, name: string): Promise<void> {
 }
 
 export function indexes(flags: TablesFlags): Promise<void> {
-  const cellsOf = ({ table, name, on, unique, state }: StoredIndex) =>
-    [table, name, on.join(', '), unique ? 'yes' : 'no', state].map((cell) =>
-      escapeLine(String(cell)),
-    )
+  const cellsOf = ({ table, name, on, unique, state, coverage }: StoredIndex) => {
+    const shown = state === 'ready' ? (coverage ?? state) : state
+    const cells = [table, name, on.join(', '), unique ? 'yes' : 'no', shown]
+    return cells.map((cell) => escapeLine(cell))
+  }
   return withTables(flags, async ({ overview }) => {
     if (flags.json === true) print(json(overview.indexes))
     else printTable(['TABLE', 'INDEX', 'ON', 'UNIQUE', 'STATE'], overview.indexes.map(cellsOf))
