@@ -4,6 +4,7 @@
  * gRPC.
  */
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http'
+import { setImmediate as turn } from 'node:timers/promises'
 import { ByteBudget } from '../byte-budget.js'
 import { type CallTally, CLIENT_VERSION } from '../call-tally.js'
 import { FairScheduler } from '../fair-scheduler.js'
@@ -141,6 +142,7 @@ function stream(
     highWaterBytes: options.streamHighWaterBytes,
     queuedBytesMax: options.streamQueuedBytesMax,
     budget: options.unread,
+    schedule: (task) => options.scheduler.run(request.socket, task),
     ended: (code) => tally?.ended(path, code, startedAt),
     known: (error) => known(error, route, options),
   })
@@ -215,7 +217,13 @@ async function textOf(
   const heldBytes = context.hasReservation ? 0 : message.length
   const need = { slot: true, responseBytes: JSON_GROWTH * message.length, heldBytes }
   return jsonQueue.run(context, { ...need, isExecuted: true }, async (job) => {
-    const parts = await json.writeLong(message, () => jsonQueue.requireWanted(job))
+    // Keep the text in parts outside the heap. Joining them would need twice the memory.
+    const parts: Buffer[] = []
+    for (const chunk of json.writeInChunks(message)) {
+      parts.push(Buffer.from(chunk))
+      await turn()
+      jsonQueue.requireWanted(job)
+    }
     jsonQueue.resize(job, byteLengthOf(parts))
     return parts
   })

@@ -1,59 +1,102 @@
 /**
- * Converts a long message to JSON in chunks. Several megabytes of small items take seconds, and a
- * leader that blocks for that long loses its leadership. Each chunk has some of the fields and is
- * converted as a message of its own.
+ * Converts a long message to JSON in chunks. Several megabytes take seconds and hundreds of
+ * megabytes of heap at once, and a leader that blocks for that long loses its leadership. Adjacent
+ * short fields are converted together, as a message of their own. A long field is split in turn.
  */
-import { setImmediate as turn } from 'node:timers/promises'
-import type { JsonObject } from '@bufbuild/protobuf'
-import { BinaryReader } from '@bufbuild/protobuf/wire'
+import { type DescField, type DescMessage, type JsonObject, ScalarType } from '@bufbuild/protobuf'
+import { BinaryReader, WireType } from '@bufbuild/protobuf/wire'
 
 /** How many bytes are converted to JSON at a time: about 10 ms of work for small items. */
 export const JSON_CHUNK_BYTES: number = 64 * 1024
+/** A multiple of three, so that only the last part of a base64 text has padding. */
+const BASE64_CHUNK_BYTES = (3 * JSON_CHUNK_BYTES) / 4
 
-/**
- * Converts a message to JSON, with one call of `toJson` per chunk. The items of a repeated field
- * must be adjacent, as every encoder writes them. The text is returned in parts, because joining
- * them would need twice the memory.
- */
-export async function writeJsonInChunks(
-  message: Uint8Array,
-  toJson: (piece: Uint8Array) => JsonObject,
-): Promise<Buffer[]> {
-  const parts: Buffer[] = []
-  let text = '{'
-  let hasFields = false
-  /** The name of the JSON array that is still open at the end of the text, or null. */
-  let list: string | null = null
-  for (const piece of pieces(message)) {
-    if (parts.length > 0) await turn()
-    for (const [name, value] of Object.entries(toJson(piece))) {
-      const json = JSON.stringify(value)
-      if (name === list) {
-        text += `,${json.slice(1, -1)}`
-        continue
-      }
-      if (list !== null) text += ']'
-      if (hasFields) text += ','
-      hasFields = true
-      list = Array.isArray(value) ? name : null
-      text += `${JSON.stringify(name)}:${list === null ? json : json.slice(0, -1)}`
-    }
-    parts.push(Buffer.from(text))
-    text = ''
-  }
-  return [...parts, Buffer.from(`${text}${list === null ? '' : ']'}}`)]
+type ToJson = (schema: DescMessage, message: Uint8Array) => JsonObject
+
+/** Adjacent encoded fields, or the content of one long field. */
+interface Piece {
+  readonly field: DescField | null
+  readonly bytes: Uint8Array
 }
 
-/** Splits an encoded message at field boundaries, into chunks that just reach the chunk size. */
-function* pieces(message: Uint8Array): Iterable<Uint8Array> {
+/**
+ * Yields a message's JSON text in parts, and converts each only when it is pulled. The items of a
+ * repeated field must be adjacent, as every encoder writes them.
+ */
+export function* jsonChunks(
+  schema: DescMessage,
+  message: Uint8Array,
+  toJson: ToJson,
+): Generator<string> {
+  let chunk = ''
+  for (const text of messageText(schema, message, toJson)) {
+    chunk += text
+    if (chunk.length < JSON_CHUNK_BYTES) continue
+    yield chunk
+    chunk = ''
+  }
+  if (chunk !== '') yield chunk
+}
+
+function* messageText(schema: DescMessage, message: Uint8Array, toJson: ToJson): Iterable<string> {
+  let lastName: string | null = null
+  /** Closes the last field, if it is an array. */
+  let closing = ''
+  const beforeValue = (name: string, isList: boolean): string => {
+    if (isList && name === lastName) return ','
+    const text = `${lastName === null ? '' : `${closing},`}"${name}":${isList ? '[' : ''}`
+    lastName = name
+    closing = isList ? ']' : ''
+    return text
+  }
+  yield '{'
+  for (const { field, bytes } of pieces(schema, message)) {
+    if (field === null) {
+      for (const [name, value] of Object.entries(toJson(schema, bytes))) {
+        const [json, isList] = [JSON.stringify(value), Array.isArray(value)]
+        yield beforeValue(name, isList) + (isList ? json.slice(1, -1) : json)
+      }
+      continue
+    }
+    yield beforeValue(field.name, field.fieldKind === 'list')
+    yield* field.message === undefined
+      ? bytesText(bytes)
+      : messageText(field.message, bytes, toJson)
+  }
+  yield `${closing}}`
+}
+
+function* bytesText({ buffer, byteOffset, length }: Uint8Array): Iterable<string> {
+  const bytes = Buffer.from(buffer, byteOffset, length)
+  yield '"'
+  for (let at = 0; at < length; at += BASE64_CHUNK_BYTES)
+    yield bytes.toString('base64', at, at + BASE64_CHUNK_BYTES)
+  yield '"'
+}
+
+/**
+ * Splits an encoded message at field boundaries, into pieces that just reach the chunk size. A
+ * string stays whole, because strings are names and the size of a request limits them.
+ */
+function* pieces(schema: DescMessage, message: Uint8Array): Iterable<Piece> {
   const reader = new BinaryReader(message)
   let from = 0
   while (reader.pos < reader.len) {
-    const [, wireType] = reader.tag()
-    reader.skip(wireType)
+    const fieldAt = reader.pos
+    const [number, wireType] = reader.tag()
+    const bytes = wireType === WireType.LengthDelimited ? reader.bytes() : reader.skip(wireType)
     if (reader.pos - from < JSON_CHUNK_BYTES) continue
-    yield message.subarray(from, reader.pos)
+    const field = bytes.length > JSON_CHUNK_BYTES ? splittableField(schema, number) : null
+    const end = field === null ? reader.pos : fieldAt
+    if (from < end) yield { field: null, bytes: message.subarray(from, end) }
+    if (field !== null) yield { field, bytes }
     from = reader.pos
   }
-  if (from < message.length) yield message.subarray(from)
+  if (from < message.length) yield { field: null, bytes: message.subarray(from) }
+}
+
+/** Returns the field if it holds a message or bytes. etcd's API has no maps. */
+function splittableField({ fields }: DescMessage, number: number): DescField | null {
+  const field = fields.find((one) => one.number === number)
+  return field?.message !== undefined || field?.scalar === ScalarType.BYTES ? field : null
 }

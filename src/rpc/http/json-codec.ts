@@ -17,7 +17,7 @@ import {
 import { assert } from '../../base/assert.js'
 import { messageOf } from '../../base/error-code.js'
 import { Code, RpcError } from '../status.js'
-import { writeJsonInChunks } from './json-chunks.js'
+import { jsonChunks } from './json-chunks.js'
 import { JsonProblem, splitJson } from './json-text.js'
 
 /** The maximum length of a 64-bit integer in decimal, including its sign. */
@@ -42,42 +42,40 @@ export interface JsonCodec {
   read(body: string, messagesMax: number): Uint8Array[]
   /** Converts an encoded response to one line of JSON. Throws RpcError if it is too large. */
   write(message: Uint8Array): string
-  /**
-   * Like `write`, but lets other calls run between the parts of a long message. `beforePart` may
-   * throw to stop the work.
-   */
-  writeLong(message: Uint8Array, beforePart?: () => void): Promise<Buffer[]>
+  /** Like `write`, but converts each part of the text only when it is pulled. */
+  writeInChunks(message: Uint8Array): Generator<string>
 }
 
-/** Maximum encoded size of a response. Its JSON needs about 25 times as much memory. */
+/** Maximum encoded size of a response. A unary call holds all of its text, which can be far longer. */
 const JSON_ANSWER_BYTES_MAX = 32 * 1024 * 1024
 
-function tooLarge(bytes: number): RpcError {
-  return new RpcError(
+function requireFits({ length }: Uint8Array): void {
+  if (length <= JSON_ANSWER_BYTES_MAX) return
+  throw new RpcError(
     Code.RESOURCE_EXHAUSTED,
-    `a response of ${bytes} bytes is too large for JSON, where the limit is ${JSON_ANSWER_BYTES_MAX}: set a limit, or use gRPC`,
+    `the request was executed, but its response of ${length} bytes is too large for JSON, where the limit is ${JSON_ANSWER_BYTES_MAX}: set a limit, or use gRPC`,
   )
 }
 
 export function jsonCodec(request: DescMessage, response: DescMessage): JsonCodec {
-  const jsonOf = (message: Uint8Array): JsonObject => {
-    if (message.length > JSON_ANSWER_BYTES_MAX) throw tooLarge(message.length)
-    const json = toJson(response, fromBinary(response, message), { useProtoFieldName: true })
-    assert(isObject(json), 'a message is an object')
-    return json
-  }
   return {
     read: (body, messagesMax) =>
       splitJson(body, messagesMax).map((text) => readMessage(request, text)),
-    write: (message) => JSON.stringify(jsonOf(message)),
-    writeLong: async (message, beforePart) => {
-      if (message.length > JSON_ANSWER_BYTES_MAX) throw tooLarge(message.length)
-      return writeJsonInChunks(message, (piece) => {
-        beforePart?.()
-        return jsonOf(piece)
-      })
+    write: (message) => {
+      requireFits(message)
+      return JSON.stringify(jsonOf(response, message))
+    },
+    writeInChunks: (message) => {
+      requireFits(message)
+      return jsonChunks(response, message, jsonOf)
     },
   }
+}
+
+function jsonOf(schema: DescMessage, message: Uint8Array): JsonObject {
+  const json = toJson(schema, fromBinary(schema, message), { useProtoFieldName: true })
+  assert(isObject(json), 'a message is an object')
+  return json
 }
 
 function readMessage(schema: DescMessage, text: string): Uint8Array {

@@ -1,49 +1,74 @@
-import { setImmediate as turn } from 'node:timers/promises'
 import { expect, it } from 'vitest'
-import { RangeResponse } from '../../../src/gen/etcd/api/etcdserverpb/rpc.js'
+import {
+  RangeResponse,
+  type ResponseOp,
+  TxnResponse,
+} from '../../../src/gen/etcd/api/etcdserverpb/rpc.js'
 import { etcdBindings } from '../../../src/rpc/http/bindings.js'
+import { JSON_CHUNK_BYTES } from '../../../src/rpc/http/json-chunks.js'
+import type { JsonCodec } from '../../../src/rpc/http/json-codec.js'
 import { Code } from '../../../src/rpc/status.js'
 import { b } from '../machine/helpers.js'
 
-const range = etcdBindings().find(({ method }) => method === '/etcdserverpb.KV/Range')!.codec
+const bindings = etcdBindings()
+const codecOf = (name: string) => bindings.find(({ method }) => method.endsWith(name))!.codec
+const [range, txn] = [codecOf('KV/Range'), codecOf('KV/Txn')]
 
-it('rejects an answer whose JSON would not fit into memory before decoding it', async () => {
+it('rejects an answer whose JSON would not fit into memory before decoding it', () => {
   const large = new Uint8Array(32 * 1024 * 1024 + 1)
   const refusal = expect.objectContaining({
     code: Code.RESOURCE_EXHAUSTED,
     message: expect.stringMatching(/too large for JSON.*set a limit, or use gRPC/),
   })
   expect(() => range.write(large)).toThrow(refusal)
-  await expect(range.writeLong(large)).rejects.toThrow(refusal)
+  expect(() => range.writeInChunks(large)).toThrow(refusal)
 })
 
-it('writes the same JSON in pieces', { tags: 'slow' }, async () => {
-  const kv = (i: number) => ({
-    key: b(`key ${i}`),
-    value: b('"v"'.repeat(i % 7)),
-    createRevision: i,
-    modRevision: Number.MAX_SAFE_INTEGER,
-    version: 1,
-    lease: '-1',
-  })
-  const header = { clusterId: '1', memberId: '2', revision: 3, raftTerm: 4 }
-  for (const items of [0, 1, 20_000]) {
-    const kvs = Array.from({ length: items }, (_, i) => kv(i))
-    for (const rest of [
-      { more: true, count: 5 },
-      { more: false, count: 0 },
-    ]) {
-      const message = RangeResponse.encode({ header, kvs, ...rest }).finish()
-      let turns = 0
-      let text: string | null = null
-      void range.writeLong(message).then((written) => {
-        text = Buffer.concat(written).toString()
-      })
-      // Other work continues meanwhile.
-      for (; text === null; turns++) await turn()
-      expect(text).toBe(range.write(message))
-      expect(turns).toBeGreaterThanOrEqual(message.length / (128 * 1024))
-    }
-  }
-  expect(Buffer.concat(await range.writeLong(new Uint8Array(0))).toString()).toBe('{}')
+const header = { clusterId: '1', memberId: '2', revision: 3, raftTerm: 4 }
+const kvOf = (i: number, bytes = 3 * (i % 7)) => ({
+  key: b(`key ${i}`),
+  value: Buffer.alloc(bytes, '"v'),
+  createRevision: i,
+  modRevision: Number.MAX_SAFE_INTEGER,
+  version: 1,
+  lease: '-1',
+})
+const rangeOf = (items: number, bytes?: number) => {
+  const kvs = Array.from({ length: items }, (_, i) => kvOf(i, bytes))
+  return { header, kvs, more: items % 2 === 1, count: items % 2 }
+}
+const listed = (value: RangeResponse): ResponseOp => ({
+  response: { $case: 'responseRange', value },
+})
+const txnOf = (...responses: ResponseOp[]) => ({ header, succeeded: true, responses })
+const nested = (...responses: ResponseOp[]): ResponseOp => ({
+  response: { $case: 'responseTxn', value: txnOf(...responses) },
+})
+
+function expectBoundedChunks(codec: JsonCodec, message: Uint8Array): void {
+  const chunks = [...codec.writeInChunks(message)]
+  expect(chunks.join('')).toBe(codec.write(message))
+  expect(Math.max(...chunks.map(({ length }) => length))).toBeLessThan(6 * JSON_CHUNK_BYTES)
+}
+
+it.each([0, 1, 6_000, 6_001])(
+  'writes the same JSON in chunks, for %i keys',
+  { tags: 'slow' },
+  (items) => {
+    expectBoundedChunks(range, RangeResponse.encode(rangeOf(items)).finish())
+  },
+)
+
+it('writes an empty message in chunks', () => expectBoundedChunks(range, new Uint8Array(0)))
+
+it.each([
+  ['a long range', () => [listed(rangeOf(30, 15_000))]],
+  ['long values', () => [0, 1, 2].map((more) => listed(rangeOf(1, 300_000 + more)))],
+  ['values around the chunk size', () => [-40, 0, 1].map((n) => listed(rangeOf(2, 65_536 + n)))],
+  [
+    'nested ranges between short operations',
+    () => [nested(), nested(listed(rangeOf(1)), nested(listed(rangeOf(30, 15_000)))), nested()],
+  ],
+])('writes a transaction with %s in bounded chunks', (_, responses) => {
+  expectBoundedChunks(txn, TxnResponse.encode(txnOf(...responses())).finish())
 })
