@@ -147,19 +147,21 @@ export class StoreSpace {
     return sum()
   }
 
-  #sampledBytes(request: ReturnedRange, samples: number): number {
+  #sampledBytes(request: ReturnedRange, samplesMax: number): number {
     const { versions, visibleRevision } = this.#store
     if (!(versions instanceof PagedVersions)) return 0
     const { limit = 0, keysOnly = false } = request
     const { key: low, end: high } = keyRange(request.key, request.rangeEnd)
     const first = versions.count({ low: '', high: low })
-    const count = versions.count({ low, high })
+    const inRange = versions.count({ low, high })
+    const count = limit > 0 ? Math.min(limit, inRange) : inRange
+    // A sample costs more than returning its key does, so take few of a small range.
+    const samples = Math.min(samplesMax, Math.ceil(Math.sqrt(count)))
     const sizeAt = (rank: number): number => {
       const version = versions.get(versions.keyAt(first + rank), visibleRevision)
       return version === null ? 0 : kvSize(version, keysOnly)
     }
-    const bytes = estimateSum(limit > 0 ? Math.min(limit, count) : count, sizeAt, samples)
-    return Math.min(bytes, versions.bytesHeld)
+    return Math.min(estimateSum(count, sizeAt, samples), versions.bytesHeld)
   }
 
   *#measuredBytes(request: ReturnedRange): Steps<number> {

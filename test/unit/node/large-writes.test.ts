@@ -1,8 +1,9 @@
 /** What a member reserves for a write's response, and when it rejects the write. */
-import { describe, expect, it, vi } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { finish, type Steps } from '../../../src/base/steps.js'
 import { decodeCommand } from '../../../src/machine/kv/commands.js'
 import { KvMachine } from '../../../src/machine/kv/kv-machine.js'
+import { PagedVersions } from '../../../src/machine/kv/paged-versions.js'
 import { LargeWrites } from '../../../src/node/requests/large-writes.js'
 import { Code } from '../../../src/rpc/status.js'
 import type { Reservation } from '../../../src/rpc/types.js'
@@ -39,6 +40,15 @@ it('reserves two copies of a large response without yielding, and nothing for a 
   expect(queue.reservedBytes / 1e6).toBeCloseTo(4)
   reservation.release()
   expect(queue.reservedBytes).toBe(0)
+})
+
+it('samples few keys of a small range', () => {
+  const { store, put } = rig()
+  for (let i = 0; i < 128; i++) put({ key: `list/${1_000 + i}`, value: 'x'.repeat(1_000) })
+  const samples = vi.spyOn(PagedVersions.prototype, 'keyAt')
+  onTestFinished(() => samples.mockRestore())
+  expect(store.space.responseBytes(deletion('list')) / 128_000).toBeCloseTo(1, 1)
+  expect(samples).toHaveBeenCalledTimes(12)
 })
 
 it('measures a response before it rejects the write', async () => {
