@@ -16,6 +16,7 @@ export type Rival = (typeof RIVALS)[number]
 
 /** Number of measurements of each load on each cluster. */
 const ROUNDS = 2
+export const MEASUREMENTS_PER_ROW: number = ROUNDS * RIVALS.length
 const CLIENTS = 4
 const CONCURRENCIES = [1, 100, 500] as const
 const VALUE = new Uint8Array(256).fill(0x76)

@@ -17,7 +17,8 @@ import {
   type Scenario,
 } from '../bench/scenarios.js'
 import { runStreamLoad } from '../bench/stream-load.js'
-import { CliError, complain, EXIT, usageError } from '../errors.js'
+import { startTimeLimit } from '../bench/time-limit.js'
+import { CliError, EXIT, usageError } from '../errors.js'
 import { printTable } from '../format/table.js'
 import { note, printJson } from '../output.js'
 import { progressBar } from '../progress.js'
@@ -34,8 +35,6 @@ export interface BenchFlags {
 
 const SECONDS = 5
 const WARM_UP = 1
-/** Timeout of the whole benchmark. A warm-up longer than the default is added to it. */
-const BENCH_MS_MAX = 120_000
 
 interface Times {
   readonly warmUpMs: number
@@ -48,15 +47,15 @@ export async function bench(flags: BenchFlags): Promise<number> {
     warmUpMs: (flags.warmUp ?? WARM_UP) * 1_000,
     measureMs: (flags.seconds ?? SECONDS) * 1_000,
   }
-  const benchMsMax = BENCH_MS_MAX + scenarios.length * (times.warmUpMs - WARM_UP * 1_000)
   let cluster: BenchCluster | null = null
-  const limit = setTimeout(() => {
-    complain(`the benchmark timed out after ${benchMsMax / 1_000} s`)
-    process.exit(EXIT.unknown)
-  }, benchMsMax)
   handleSignals(['SIGINT', 'SIGTERM'], () => process.exit(EXIT.interrupted))
   const results: Measurement[] = []
   const bar = progressBar('measurements', scenarios.length)
+  const printResults = (): void => {
+    bar?.stop()
+    if (results.length > 0) printTable(BENCH_HEAD, results.map(benchCells))
+  }
+  const limit = startTimeLimit(times.warmUpMs + times.measureMs, printResults)
   try {
     for (const scenario of scenarios) {
       if (scenario.protocol !== cluster?.protocol) {
@@ -64,15 +63,15 @@ export async function bench(flags: BenchFlags): Promise<number> {
         cluster = await BenchCluster.start(scenario.protocol, flags.dir ?? null)
       }
       results.push(await measure(cluster, scenario, times))
+      limit.refresh()
       bar?.increment()
       if (bar === null) note(benchCells(results.at(-1) as Measurement).join('  '))
     }
   } finally {
-    bar?.stop()
     clearTimeout(limit)
+    printResults()
     await cluster?.stop()
   }
-  printTable(BENCH_HEAD, results.map(benchCells))
   if (flags.json === true) printJson(benchJson(results))
   return EXIT.ok
 }
