@@ -331,6 +331,19 @@ describe('a faulty backup', () => {
     expect(scene.state.waiting.size).toBe(0)
   })
 
+  it('causes none with small commands for the seqs of large ones that the primary has', () => {
+    const scene = slowScene({ batchBytesMax: 5_000 })
+    const large = scene.signed(FAULTY_KEY, 5 * T, 4_000)
+    const shortened = (bytes: number) =>
+      large.map((one) => ({ ...one, command: new Uint8Array(bytes) }))
+    scene.forward('n4', 'n1', large)
+    scene.forward('n4', 'n2', shortened(1))
+    scene.forward('n4', 'n3', shortened(3_500))
+    scene.cluster.pass(4 * T)
+    expect([...scene.noted('request-timed-out'), ...scene.noted('request-starved')]).toEqual([])
+    expect(scene.state.waiting.size).toBe(0)
+  })
+
   it('causes none with a request that it acknowledges while its peers time it', () => {
     const scene = slowScene({ batchRequestsMax: 1 })
     const [bait, ...backlog] = scene.signed(FAULTY_KEY, 10 * T)
