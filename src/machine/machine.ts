@@ -58,6 +58,11 @@ export class SessionMachine {
    * Returns the response or NO_ANSWER. If null, each read finishes within its entry.
    */
   executeRead: ((request: Request) => Uint8Array) | null = null
+  /**
+   * Lets the host observe each command that is executed, or that is displaced: rejected because the
+   * responses to earlier ones have filled its entry.
+   */
+  onCommand: ((request: Request, isDisplaced: boolean) => void) | null = null
   readonly #inner: StateMachine
   readonly #steps: MachineSteps
   readonly #hasher = new Hasher()
@@ -395,7 +400,9 @@ export class SessionMachine {
     const { sessionAnswersMax, sessionAnswerBytesMax, entryAnswerBytesMax } = this.#limits
     if (session.answers.size >= sessionAnswersMax) return OVERLOADED
     if (session.answerBytes >= sessionAnswerBytesMax) return OVERLOADED
-    if (this.#commandBytes >= entryAnswerBytesMax) return OVERLOADED
+    const isDisplaced = this.#commandBytes >= entryAnswerBytesMax
+    this.onCommand?.(request, isDisplaced)
+    if (isDisplaced) return OVERLOADED
     const principal = principalOf(request.auth)
     const signed = principal.length === 0 ? context : { ...context, principal }
     const result = this.#steps.applyInSteps(request.command, signed)

@@ -120,7 +120,7 @@ groups:
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.instance }} finds that a primary delays requests'
+          summary: '{{ $labels.instance }} finds that a primary delays or displaces requests'
           description: >-
             `quorate status` names it. See docs/something-is-wrong.md#slow-primary
       - alert: QuorateWrongClock

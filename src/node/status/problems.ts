@@ -19,7 +19,7 @@ import { LoneViewChangeDetector } from './lone-view.js'
 import { LaggingFollowers, memberProblems, NewMemberTracker } from './member-problems.js'
 import { overloadProblems } from './overload-problems.js'
 import { securityProblems } from './security-problems.js'
-import { slowPrimaryProblems } from './slow-primary.js'
+import { SlowPrimaryDetector } from './slow-primary.js'
 import { bootstrapFlagProblems, SecondClusterDetector } from './start-problems.js'
 
 const POLL_INTERVAL_MS = 2_000
@@ -36,6 +36,7 @@ export class Problems {
   readonly #noted = new Map<Noted, Problem>()
   readonly #laggards = new LaggingFollowers()
   readonly #loneView = new LoneViewChangeDetector()
+  readonly #slowPrimary: SlowPrimaryDetector
   readonly #newcomers = new NewMemberTracker()
   /** The problems at the last check, by key. */
   #logged = new Map<string, Problem>()
@@ -45,6 +46,7 @@ export class Problems {
   constructor(node: Node) {
     this.#node = node
     this.secondCluster = new SecondClusterDetector(node)
+    this.#slowPrimary = new SlowPrimaryDetector(node)
   }
 
   /** Returns the current problems, the critical ones first. */
@@ -54,7 +56,7 @@ export class Problems {
       ...memberProblems(node, this.#newcomers),
       ...this.#laggards.problems(node),
       ...this.#loneView.problems(node),
-      ...slowPrimaryProblems(node),
+      ...this.#slowPrimary.problems(),
       ...clockProblems(node),
       ...clientListProblems(node),
       ...dataProblems(node),

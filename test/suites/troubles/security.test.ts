@@ -2,12 +2,19 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, it, onTestFinished } from 'vitest'
+import { toHex } from '../../../src/base/bytes.js'
+import { sign } from '../../../src/cli/commands/member-sign.js'
+import { MAIN } from '../../../src/cli/entry.js'
+import { op } from '../../../src/client/index.js'
+import { generateKey } from '../../../src/crypto/key-file.js'
+import { nodeSuite } from '../../../src/crypto/node.js'
 import { Authority, writePair } from '../../support/certificates.js'
 import {
   alertsIn,
   alertsNow,
   POLL,
   prepared,
+  ready,
   recovers,
   run,
   scrape,
@@ -142,6 +149,49 @@ it('a PBFT primary that ignores some clients', async () => {
   })
   await stop()
   expect(await alertsNow(cluster)).toContain('QuorateSlowPrimary')
+})
+
+it('a PBFT primary that fills each batch with large responses', async () => {
+  const cluster = await prepared({
+    protocol: 'pbft',
+    program: MAIN,
+    firstFeatures: true,
+    execArgv: ['--import', new URL('filling-primary.mjs', import.meta.url).href],
+    // The first primary is replaced after 30 of these timeouts, which must not end the attack.
+    flags: ['--election-timeout', '10000'],
+  })
+  const seed = new Uint8Array(32).fill(1)
+  for (const node of cluster.nodes)
+    node.start(node.name === 'n1' ? { env: { PARTY_SEED: toHex(seed) } } : {})
+  await ready(cluster)
+  const pbft = { cluster: cluster.trust!, signer: nodeSuite.signer(seed) }
+  const party = cluster.newClient({ pbft, commandTimeoutMs: POLL.timeout })
+  onTestFinished(() => party.close())
+  await cluster.client.put('key', 'first')
+  await party.put('large', new Uint8Array(1024))
+  await party.txn({ compare: [], success: [op.put('party', ''), op.get('large')], failure: [] })
+  const stop = keepCalling([() => cluster.client.put('key', 'value')])
+  await statusNames(cluster, {
+    what: /n1 has displaced commands as primary/,
+    cause: /responses filled it/,
+    next: /quorate member replace n1 --public-key KEY/,
+  })
+  expect(await alertsNow(cluster)).toContain('QuorateSlowPrimary')
+  await stop()
+
+  const changeFile = join(cluster.root, 'change.json')
+  const replace = [
+    ...['member', 'replace', 'n1', '--public-key', toHex(generateKey().publicKey)],
+    ...['--change-file', changeFile, '--cluster-file', cluster.clusterFile],
+    ...['--command-timeout', '60s'],
+  ]
+  expect((await run(cluster, ...replace)).stdout).toContain('needs the signatures of 3 replicas')
+  for (const name of ['n2', 'n3', 'n4']) sign(changeFile, { signingKey: cluster.keyFile(name) })
+  await expect(cluster.client.put('key', 'displaced')).rejects.toThrow()
+  expect(await cluster.primary()).toBe('n1')
+  expect(await run(cluster, ...replace)).toMatchObject({ code: 0 })
+  await cluster.client.put('key', 'last', { timeoutMs: POLL.timeout })
+  expect((await cluster.statusOf('n2'))?.leader).not.toBe('n1')
 })
 
 it('clients that log in for each request', async () => {
