@@ -12,7 +12,10 @@ export interface MachineLimits {
   readonly ownerSessionsMax: number
   /** The maximum unacknowledged responses in a session. Further requests get Overloaded. */
   readonly sessionAnswersMax: number
-  /** The maximum bytes of a session's stored responses. The request that exceeds it still runs. */
+  /**
+   * The maximum bytes of a session's stored responses. The request that exceeds it still runs, and
+   * so does the oldest of a client that signs.
+   */
   readonly sessionAnswerBytesMax: number
   /**
    * Maximum bytes of responses in all sessions. Beyond it, idle sessions expire, starting with the

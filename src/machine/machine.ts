@@ -21,7 +21,7 @@ import { isCustom } from './isolated.js'
 import { MACHINE_LIMITS, type MachineLimits } from './limits.js'
 import type { StoredPages } from './pages/files.js'
 import type { RaiseState } from './raise.js'
-import { type Sender, Sessions } from './sessions.js'
+import { type Sender, type Session, Sessions } from './sessions.js'
 import { readSnapshot, type SnapshotPosition, writeSnapshot } from './snapshot.js'
 import {
   type ApplyContext,
@@ -203,6 +203,8 @@ export class SessionMachine {
           : this.#cluster.countVote(vote, principalOf(request.auth), entry.voters, context)
       answers.push(ArrayBuffer.isView(answer) ? answer : yield* answer)
     }
+    if (!context.features.has('oldestCommands') && this.features.has('oldestCommands'))
+      this.#sessions.endBlocked()
     this.#appliedIndex = entry.index
     this.#isBetweenEntries = true
     return answers
@@ -245,10 +247,8 @@ export class SessionMachine {
     const { seq } = request
     const session = this.mayUse(request) ? this.#sessions.get(request.session) : null
     if (session === null || seq <= session.ackedThrough) return false
-    if (session.answers.get(seq) !== undefined) return false
-    let bytes = 0
-    for (const [later, answer] of session.answers) if (later > seq) bytes += answer.length
-    return bytes >= this.#limits.sessionAnswerBytesMax
+    if (session.answers.get(seq) !== undefined || servesOldest(session, this.features)) return false
+    return this.#sessions.isFilledAfter(session, seq)
   }
 
   /** Whether the session belongs to the sender. */
@@ -368,7 +368,7 @@ export class SessionMachine {
 
   #applyRequest(
     request: Request,
-    context: { index: Index; time: number },
+    context: { index: Index; time: number; features: Features },
     voters: Voters | undefined,
   ): Uint8Array | Steps<Uint8Array> {
     if (this.raise.pending !== null && request.enables !== true) return OVERLOADED
@@ -399,7 +399,8 @@ export class SessionMachine {
     if (stored !== undefined) return stored
     const { sessionAnswersMax, sessionAnswerBytesMax, entryAnswerBytesMax } = this.#limits
     if (session.answers.size >= sessionAnswersMax) return OVERLOADED
-    if (session.answerBytes >= sessionAnswerBytesMax) return OVERLOADED
+    const isExempt = seq === session.ackedThrough + 1 && servesOldest(session, context.features)
+    if (session.answerBytes >= sessionAnswerBytesMax && !isExempt) return OVERLOADED
     const isDisplaced = this.#commandBytes >= entryAnswerBytesMax
     this.onCommand?.(request, isDisplaced)
     if (isDisplaced) return OVERLOADED
@@ -482,6 +483,15 @@ export class SessionMachine {
   #senderOf({ auth, user }: Request): Sender {
     return auth === undefined && this.#cluster.features.has('senders') ? user : null
   }
+}
+
+/**
+ * Whether a full session still executes its oldest command, before which no later response can be
+ * acknowledged. A Raft client takes a new seq instead, but a PBFT client cannot trust one replica's
+ * word that the old seq is blocked.
+ */
+function servesOldest({ owner }: Session, features: Features): boolean {
+  return owner !== undefined && features.has('oldestCommands')
 }
 
 /** Rehashes to a fixed length, because a custom machine's hash may be its whole state as text. */

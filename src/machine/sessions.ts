@@ -211,6 +211,29 @@ export class Sessions {
     for (const session of this.#byId.values()) if (session.user === user) this.#remove(session)
   }
 
+  /** Whether the responses to the seqs after `seq` fill the session. */
+  isFilledAfter({ answers }: Session, seq: number): boolean {
+    let bytes = 0
+    for (const [later, answer] of answers) if (later > seq) bytes += answer.length
+    return bytes >= this.#limits.sessionAnswerBytesMax
+  }
+
+  /**
+   * Ends the sessions of signing keys in which later responses block a seq. This must precede the
+   * feature `oldestCommands`. Otherwise:
+   * 1. A node finds that seq 1 is blocked, and sends its command again as seq 3.
+   * 2. The feature is enabled, and a late copy of seq 1 is executed.
+   * 3. Seq 3 executes the command a second time.
+   */
+  endBlocked(): void {
+    for (const session of this.#byId.values()) {
+      if (session.owner === undefined) continue
+      let unexecuted = session.ackedThrough + 1
+      while (session.answers.get(unexecuted) !== undefined) unexecuted++
+      if (this.isFilledAfter(session, unexecuted)) this.#remove(session)
+    }
+  }
+
   /** Expires other sessions until the stored responses fit, or only this session has any. */
   #freeOfLargest({ usage, answerBytes }: Linked): void {
     const ofOthers = (one: Usage) => one.answerBytes - (one === usage ? answerBytes : 0)

@@ -134,7 +134,7 @@ export const BUGS: Bugs = {
   },
   'retry-takes-a-new-seq': {
     file: 'node/requests/session-client.ts',
-    find: 'hasTime && !isBlockedByLater(session, seq)',
+    find: 'hasTime && (servesOldest || !isBlockedByLater(session, seq))',
     replace: 'false',
     why: 'A forwarded duplicate of the first attempt is executed as well as the retry.',
     caughtBy: { test: { file: SESSIONS, title: 'although a duplicate' } },

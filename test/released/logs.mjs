@@ -17,6 +17,7 @@ const MODULES = [
   'machine/kv/leases',
   'machine/kv/reserve',
   'machine/kv/store',
+  'machine/limits',
   'machine/machine',
 ]
 const EMPTY = new Uint8Array(0)
@@ -114,6 +115,14 @@ const RULES = {
     // The raise also covers the id of a new session.
     log.open()
   },
+  oldestCommands(log) {
+    // The response to seq 2 fills the session. Enabling the feature ends the first half's session.
+    log.limits = { ...log.code.MACHINE_LIMITS, sessionAnswerBytesMax: 1 }
+    log.blocked?.send('Put', { key: 'key' }, { seq: 1 })
+    log.blocked = log.open(SIGNED)
+    log.blocked.send('Put', { key: 'key' }, { seq: 2 })
+    log.blocked.send('Put', { key: 'key' }, { seq: 1 })
+  },
 }
 
 /** Returns the logs, each with the outcomes that the state machine of `build` gives it. */
@@ -130,8 +139,8 @@ export async function recordLogs(build) {
   })
   return [...logs, restored(code, false), restored(code, true), raisedByAgreedTime(code)].map(
     (log) => {
-      const { name, isCustom, snapshot, entries } = log
-      return { name, isCustom, snapshot, entries, outcomes: replay(code, log) }
+      const { name, isCustom, limits, snapshot, entries } = log
+      return { name, isCustom, limits, snapshot, entries, outcomes: replay(code, log) }
     },
   )
 }

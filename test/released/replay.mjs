@@ -13,6 +13,7 @@ export function replay(code, log) {
   const newMachine = () =>
     new code.SessionMachine(
       log.isCustom ? code.isolateMachine(new Journal(), Buffer.from) : new code.KvMachine(),
+      log.limits,
     )
   const machine = newMachine()
   // Stands for a PBFT replica that finishes each ordered read later.

@@ -1,6 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { Request } from '../../../src/consensus/contract.js'
+import { encodeFeatures } from '../../../src/consensus/features.js'
 import { type Answer, decodeAnswer, encodeAnswer } from '../../../src/machine/answers.js'
 import { MACHINE_LIMITS } from '../../../src/machine/limits.js'
 import { SessionMachine } from '../../../src/machine/machine.js'
@@ -169,6 +170,62 @@ describe('exactly once', () => {
     ask(s, 1)
     machine.restore(piecesOf(machine.snapshot()))
     expect(ask(s, 2)).toBe('Overloaded')
+  })
+})
+
+describe('a session that a later response has filled', () => {
+  const auth = new Uint8Array(40).fill(1)
+
+  function filled(signed: Pick<Request, 'auth'>, seq: number) {
+    const counter = new Counter()
+    const machine = new SessionMachine(counter, { ...MACHINE_LIMITS, sessionAnswerBytesMax: 100 })
+    const apply = (request: Partial<Request>) => {
+      const requests = [{ session: 0, seq: 1, ackedThrough: 0, command: b(''), ...request }]
+      const [answer] = machine.applyEntry({ index: machine.appliedIndex + 1, time: 0, requests })
+      return decodeAnswer(answer!)?.type
+    }
+    const ask = (seq: number, ackedThrough = 0) =>
+      apply({ session: 1, seq, ackedThrough, ...signed })
+    counter.padding = 100
+    apply(signed)
+    const enable = () => apply({ enables: true, command: encodeFeatures(['oldestCommands']) })
+    return { machine, ask, enable, fill: () => ask(seq) }
+  }
+
+  test('executes only the oldest command of a client that signs', () => {
+    const { machine, ask, enable, fill } = filled({ auth }, 3)
+    enable()
+    fill()
+    expect(machine.isBlocked({ session: 1, seq: 2, auth })).toBe(false)
+    expect([ask(2), ask(1), ask(2), ask(4)]).toEqual([
+      'Overloaded',
+      'Ok',
+      'Overloaded',
+      'Overloaded',
+    ])
+    expect([ask(2, 1), ask(4, 3)]).toEqual(['Ok', 'Ok'])
+  })
+
+  test('never executes a blocked seq of a client that does not sign', () => {
+    const { machine, ask, enable, fill } = filled({}, 2)
+    fill()
+    enable()
+    expect([ask(1), machine.isBlocked({ session: 1, seq: 1 })]).toEqual(['Overloaded', true])
+  })
+
+  test('never executes a seq that was blocked before the feature was enabled', () => {
+    const { ask, enable, fill } = filled({ auth }, 2)
+    fill()
+    expect(ask(1)).toBe('Overloaded')
+    enable()
+    expect(ask(1)).toBe('SessionExpired')
+  })
+
+  test('outlasts the enabling of the feature if it blocks no seq', () => {
+    const { ask, enable, fill } = filled({ auth }, 1)
+    fill()
+    enable()
+    expect(ask(2, 1)).toBe('Ok')
   })
 })
 

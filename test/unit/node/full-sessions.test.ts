@@ -1,10 +1,13 @@
 /** The node's own sessions when large responses fill them. The test orders each request. */
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import type { Request } from '../../../src/consensus/contract.js'
+import { featureSet } from '../../../src/consensus/features.js'
 import { requestProblem } from '../../../src/consensus/request-validation.js'
+import { nodeSuite } from '../../../src/crypto/node.js'
 import { CommandTag } from '../../../src/machine/kv/commands.js'
 import { MACHINE_LIMITS } from '../../../src/machine/limits.js'
 import { SessionMachine } from '../../../src/machine/machine.js'
+import { RequestSigner } from '../../../src/node/protocols/request-signer.js'
 import { SessionClient } from '../../../src/node/requests/session-client.js'
 import type { SubmitDone } from '../../../src/replica/driver/outcomes.js'
 import { nodeOf } from '../../support/fake-node.js'
@@ -17,14 +20,16 @@ const FILLING = new Uint8Array(MACHINE_LIMITS.sessionAnswerBytesMax)
 const TIMED_OUT = { type: 'Indeterminate', reason: 'the deadline passed' } as const
 
 /** A command is its tag. A deletion's response fills the session. */
-async function rig(isStore = false) {
+async function rig(isStore = false, requestSigner: RequestSigner | null = null) {
   const executed: number[] = []
-  const machine = new SessionMachine({
+  const inner = {
     apply: ([tag]: Uint8Array) => {
       executed.push(tag!)
       return tag === DELETE_RANGE ? FILLING : Uint8Array.of(0)
     },
-  } as never)
+  }
+  const features = featureSet(['oldestCommands'])
+  const machine = new SessionMachine(inner as never, MACHINE_LIMITS, features)
   const sent: { request: Request; done: SubmitDone }[] = []
   const apply = (request: Request, time = 0) =>
     machine.applyEntry({ index: machine.appliedIndex + 1, time, requests: [request] })[0]!
@@ -33,8 +38,8 @@ async function rig(isStore = false) {
     if (request.session === 0) done({ type: 'Answer', bytes: apply(request) })
     else sent.push({ request, done })
   }
-  const node = nodeOf({ submit, commandTimeoutMs: 5_000, unavailable: () => null })
-  const client = new SessionClient(node, { forward: true, isStore })
+  const node = nodeOf({ submit, commandTimeoutMs: 5_000, unavailable: () => null, features })
+  const client = new SessionClient(node, { forward: true, isStore, requestSigner })
   const outcomes: string[] = []
   const pass = (ms = 20) => vi.advanceTimersByTimeAsync(ms)
   const send = async (tag: number) => {
@@ -99,6 +104,24 @@ it('moves a command to a new seq if a later one has filled the session', async (
     ['Result', 'Result'],
     [DELETE_RANGE, PUT],
   ])
+})
+
+it('keeps the seq of a signed command that a later one has overtaken', async () => {
+  const signer = nodeSuite.signer(new Uint8Array(32))
+  const voice = { suite: nodeSuite, clusterId: 'cluster', epoch: 0, signer }
+  const { executed, outcomes, apply, pass, send, order } = await rig(
+    false,
+    new RequestSigner(voice),
+  )
+  for (const tag of [ALARM, PUT, DELETE_RANGE]) await send(tag)
+  await pass()
+  await order(2)
+  const rejected = await order(1)
+  await order()
+  // A faulty replica has the put executed as soon as it is the oldest.
+  apply({ ...rejected, ackedThrough: 1 })
+  await order()
+  expect([outcomes, executed]).toEqual([Array(3).fill('Result'), [DELETE_RANGE, ALARM, PUT]])
 })
 
 it('retries with growing pauses, and only until the deadline', async () => {
