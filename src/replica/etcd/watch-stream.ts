@@ -47,6 +47,8 @@ const WATCHES_MAX = 100_000
 const BACKLOG_MAX = 10_000
 /** Maximum size of a revision's events that are written at once. No stream could queue more. */
 const RESPONSE_BYTES_MAX = 48 * 1024 * 1024
+/** The same for fragments. With 1 GiB of memory, all JSON streams together queue only 32 MiB. */
+const FRAGMENTS_BYTES_MAX = 24 * 1024 * 1024
 /** The watch id of a response that concerns no watch, or all watches of the stream. */
 const NO_WATCH = -1
 /** Quorate's client requests this watch id, and recognizes a Quorate server by the rejection. */
@@ -142,7 +144,7 @@ export class WatchStream implements WatchSink {
     if (isFirst) this.#large = { watcher, parts: [], bytes: 0 }
     const large = this.#large
     // Stop encoding an oversized revision. `events` will reject it, or reread it in fragments.
-    if (large === null || large.bytes > RESPONSE_BYTES_MAX) return
+    if (large === null || large.bytes > bytesAtOnceMax(watcher)) return
     const { compactRevision } = this.#parts.source
     const some = events.map((version) => eventOf(version, watcher.prevKv, compactRevision))
     const encoded = encodeEvents(some)
@@ -155,14 +157,14 @@ export class WatchStream implements WatchSink {
     if (large?.watcher === watcher) {
       this.part(watcher, events, false)
       this.#large = null
-      if (large.bytes > RESPONSE_BYTES_MAX) return this.#sendPaced(watcher, events, revision)
+      if (large.bytes > bytesAtOnceMax(watcher)) return this.#sendPaced(watcher, events, revision)
       return this.#sendLarge(watcher, large.parts, revision)
     }
     const { compactRevision } = this.#parts.source
     const size = (version: Version) => eventSize(version, watcher.prevKv, compactRevision)
     let bytes = 0
     for (const version of events) bytes += size(version)
-    if (bytes > RESPONSE_BYTES_MAX) return this.#sendPaced(watcher, events, revision)
+    if (bytes > bytesAtOnceMax(watcher)) return this.#sendPaced(watcher, events, revision)
     if (watcher.progressNotify) this.#notified.add(watcher)
     const all = sharedEventsOf(events, watcher.prevKv, compactRevision)
     if (!watcher.fragment || bytes <= FRAGMENT_BYTES) {
@@ -359,4 +361,8 @@ function parted<T>(events: readonly T[], size: (version: T) => number): readonly
     bytes += size(version)
   }
   return parts
+}
+
+function bytesAtOnceMax({ fragment }: Watcher): number {
+  return fragment ? FRAGMENTS_BYTES_MAX : RESPONSE_BYTES_MAX
 }

@@ -1,4 +1,4 @@
-/** Revisions above 48 MiB, for watches that accept fragments. */
+/** Revisions above 24 MiB, for watches that accept fragments. */
 import { expect, it } from 'vitest'
 import { WatchCreateRequest, WatchResponse } from '../../../../src/gen/etcd/api/etcdserverpb/rpc.js'
 import { KvMachine } from '../../../../src/machine/kv/kv-machine.js'
@@ -9,12 +9,12 @@ import { WatchStream } from '../../../../src/replica/etcd/watch-stream.js'
 import { Headers } from '../../../../src/server/etcd/header.js'
 import { b, command, del, put, t } from '../../machine/helpers.js'
 
-/** Watch 1 is sent the deletion of 52 MB. Its stream is full after each response. */
+/** Watch 1 is sent the deletion of 26 MB. Its stream is full after each response. */
 function deleted(count: number, isGateway = false) {
   const kv = new KvMachine()
   const apply = (bytes: Uint8Array) => kv.apply(bytes, { index: 1, time: 1 })
   const keys = Array.from({ length: count }, (_, i) => `a${10_000 + i}`)
-  const value = new Uint8Array(52e6 / count)
+  const value = new Uint8Array(26e6 / count)
   for (const key of [...keys, 'b']) apply(command.put({ ...put({ key }), value }))
   apply(command.del(del({ key: 'a', rangeEnd: 'c' })))
   const startRevision = kv.revision
