@@ -18,7 +18,6 @@ import { PagedVersions } from './paged-versions.js'
 import { isFiltered, keyRange } from './range.js'
 import { ANSWER_BYTES_MAX, kvSize } from './replies.js'
 import type { Store } from './store.js'
-import { isReadOnly } from './txn.js'
 import type { Bounds, Version } from './version.js'
 
 const SAMPLES = 128
@@ -223,7 +222,7 @@ function responseSum(command: Command, bytesOf: (request: ReturnedRange) => numb
     request.rangeEnd.length === 0 ? 0 : bytesOf(request)
   let bytes = 0
   if (command.type === 'DeleteRange' && command.request.prevKv) bytes = ofRange(command.request)
-  else if (command.type === 'Txn' && !isReadOnly(command.request))
+  else if (command.type === 'Txn')
     bytes = ofLargerBranch(command.request, ({ $case, value }) => {
       if ($case === 'requestDeleteRange') return value.prevKv ? ofRange(value) : 0
       if ($case !== 'requestRange') return 0

@@ -42,6 +42,13 @@ it('reserves two copies of a large response without yielding, and nothing for a 
   expect(queue.reservedBytes).toBe(0)
 })
 
+it('reserves for a transaction that only reads, which `Client` sends through the log', () => {
+  const { queue, writes } = rig()
+  const listing = txn({ success: [op.range({ key: 'pods', rangeEnd: 'pods~' })] })
+  writes.reserve(decodeCommand(command.txn(listing)), 1, new TestCaller())
+  expect(queue.reservedBytes / 1e6).toBeCloseTo(4)
+})
+
 it('samples few keys of a small range', () => {
   const { store, put } = rig()
   for (let i = 0; i < 128; i++) put({ key: `list/${1_000 + i}`, value: 'x'.repeat(1_000) })

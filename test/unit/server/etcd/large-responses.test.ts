@@ -66,14 +66,15 @@ test('rejects a write whose response would not fit into memory, and no other req
     command.del(del({ ...ALL, prevKv: true })),
     writing(op.txn({ failure: [op.del({ ...ALL, prevKv: true })] })),
     writing(op.range(ALL)),
+    // etcd's API serves this as a read, but `Client` sends it through the log.
+    command.txn(txn({ success: [op.range(ALL)] })),
   ]
   const others = [
     command.del(del(ALL)),
     writing(op.range({ ...ALL, limit: 10 }), op.range({ ...ALL, keysOnly: true })),
-    command.txn(txn({ success: [op.range(ALL)] })),
   ]
   for (const one of large) expect(refusal(one)).toMatch(/response .* needs 8 MB .* 10 MB are free/)
-  expect(others.map(refusal)).toEqual([null, null, null])
+  expect(others.map(refusal)).toEqual([null, null])
   freeBytes = 13e6
-  expect(large.map(refusal)).toEqual([null, null, null])
+  expect(large.map(refusal)).toEqual([null, null, null, null])
 })
