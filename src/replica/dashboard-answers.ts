@@ -1,6 +1,12 @@
-/** The node's responses to the dashboard. Types only, because the web page imports this file. */
+/** The node's responses to the dashboard. The web page imports this file. */
 import type { StatusResponse } from '../gen/quorate/v1/quorate.js'
 import type { TablesNotice } from './dashboard-tables.js'
+
+/**
+ * How long a link fault lasts that the dashboard has injected. An isolated node cannot check a
+ * password, so after a reload nobody could log in to heal it.
+ */
+export const FAULT_TTL_MS = 60_000
 
 /** The JSON form of a protobuf message, in which bytes are hex strings. */
 export type AsJson<T> = T extends Uint8Array
@@ -32,6 +38,8 @@ export interface ClusterAnswer {
   /** The node that sent this response. */
   readonly self: string
   readonly mayWrite: boolean
+  /** The caller's user, by its login or certificate. Empty if authentication is disabled. */
+  readonly user: string
   /** False if the node runs a custom state machine, which has no keys. */
   readonly hasKeys: boolean
   readonly nodes: readonly NodeReport[]
@@ -41,6 +49,11 @@ export interface ClusterAnswer {
   readonly tables: readonly TablesNotice[]
   /** The directory or endpoints of the tables. Set only by `quorate tables dashboard`. */
   readonly place?: string
+  /**
+   * The state of the process that serves `place`. `stopped` means that a command has opened the
+   * directory in the application's absence. Set only by `quorate tables dashboard`.
+   */
+  readonly application?: 'running' | 'unresponsive' | 'stopped'
 }
 
 /** The activity of a node in an interval that ends at `atMs`. */
@@ -115,5 +128,7 @@ export interface LockHolder {
 export interface LeasesAnswer {
   readonly leases: readonly LeaseEntry[]
   readonly leasesTotal: number
+  /** False if the caller may not read all keys, and so sees only the leases of those it may. */
+  readonly seesAll: boolean
   readonly claims: readonly LockHolder[]
 }

@@ -18,6 +18,8 @@ export interface TablesNotice {
 
 export interface TablesAnswer {
   readonly now: number
+  /** The revision at which the rows and jobs were counted. */
+  readonly revision: number
   readonly tables: readonly TableEntry[]
   readonly queues: readonly QueueEntry[]
   /** The names of empty tables or queues. The store does not record which of the two they are. */
@@ -102,8 +104,21 @@ export interface JobsAnswer {
   readonly hasMore: boolean
 }
 
-export interface JobEntry {
+/** Identifies a job as it was listed. */
+export interface NamedJob {
   readonly id: string
+  readonly fingerprint: string
+}
+
+/** Identifies the jobs of one state that a `TablesAnswer` has counted. */
+export interface CountedJobs extends Pick<TablesAnswer, 'now' | 'revision'> {
+  /** How many of them are left. */
+  readonly count: number
+  /** The `next` of the previous response, or null in the first request. */
+  readonly after: string | null
+}
+
+export interface JobEntry extends NamedJob {
   /** The job's data as JSON, truncated if it is long. */
   readonly data: string
   readonly attempts: number
@@ -114,4 +129,6 @@ export interface JobEntry {
 
 export interface JobsChangedAnswer {
   readonly count: number
+  /** Where the next request continues, or null at the end. */
+  readonly next: string | null
 }

@@ -1,6 +1,7 @@
 /** `quorate tables dashboard`: serves the "Tables" tab for an application without a client port. */
 import { resolve } from 'node:path'
 import { messageOf, systemCode } from '../../base/error-code.js'
+import { readHolder } from '../../client/holder.js'
 import { pagesFolder } from '../../node/pages.js'
 import { serveTablesPage } from '../../server/dashboard/tables-page.js'
 import { CliError, complain, EXIT } from '../errors.js'
@@ -20,6 +21,7 @@ export function dashboard(flags: Flags): Promise<void> {
       ...{ tables, prefix, port, folder: pagesFolder() },
       place: dataDir === undefined ? endpoints : resolve(dataDir),
       mayWrite: flags.readOnly !== true,
+      isBorrowed: () => dataDir !== undefined && readHolder(dataDir)?.offer?.isBorrowed === true,
       onError: (error, path) => complain(`${path}: ${escapeLine(messageOf(error))}`),
     }).catch((error: unknown) => {
       const why = systemCode(error) === 'EADDRINUSE' ? 'it is in use' : messageOf(error)

@@ -53,6 +53,7 @@ export function dashboardOf(
     samples: () => node.status.recent.samples,
     agreedTimeMs: () => node.status.recent.agreedTimeMs(performance.now()),
     connect: (endpoint) => connect(endpoint, {}, options),
+    userOf: (context) => (hasUsers() ? (identity?.nameOf(context) ?? '') : ''),
     requireRead(context, range) {
       const why = node.status.catchingUp()
       if (why !== null) throw notServing(why)

@@ -16,6 +16,7 @@ const VISITS_MAX = 2_000
 const KEY_VISITS_MAX = 10_000
 const CLAIMS_MAX = 200
 const VALUE_BYTES_MAX = 200
+const ALL_KEYS: KeyRange = { key: '\0', end: null }
 
 export interface LeaseStore extends Pick<BrowsableKeys, 'browse'> {
   readonly leases: Pick<Leases, 'size' | 'all'>
@@ -26,7 +27,11 @@ interface Candidate {
   readonly claim: Omit<LockHolder, 'waiting'>
 }
 
-/** Lists leases and their locks. `agreedMs` is the cluster's time, by which leases expire. */
+/**
+ * Lists leases and their locks. `agreedMs` is the cluster's time, by which leases expire. A limited
+ * user sees a lease only if the API would show it: the user finds the id on a key, and may read all
+ * keys of that lease.
+ */
 export function listLeases(
   store: LeaseStore,
   agreedMs: number,
@@ -34,6 +39,8 @@ export function listLeases(
 ): LeasesAnswer {
   const leases: LeaseEntry[] = []
   const candidates = new Map<string, Candidate[]>()
+  const seesAll = mayRead(ALL_KEYS)
+  let readableLeases = 0
   let visits = 0
   let keyVisits = 0
   for (const lease of store.leases.all()) {
@@ -43,9 +50,10 @@ export function listLeases(
     const leftMs = Math.min(lease.deadline - agreedMs, lease.ttl * 1_000)
     const leftSeconds = Math.max(0, Math.ceil(leftMs / 1_000))
     const keys: string[] = []
+    let readableKeys = 0
     for (const key of lease.keys) {
-      if (keys.length >= KEYS_MAX || ++keyVisits > KEY_VISITS_MAX) break
-      if (!mayRead({ key, end: '' })) continue
+      if ((seesAll && keys.length >= KEYS_MAX) || ++keyVisits > KEY_VISITS_MAX) break
+      if (!mayRead({ key, end: '' }) || ++readableKeys > KEYS_MAX) continue
       keys.push(base64(key))
       if (!key.endsWith(`/${id}`)) continue
       const name = key.slice(0, -id.length - 1)
@@ -55,11 +63,12 @@ export function listLeases(
       if (others === undefined) candidates.set(name, [found])
       else others.push(found)
     }
-    if (leases.length < LEASES_MAX)
+    if (!seesAll && (readableKeys === 0 || readableKeys < lease.keys.size)) continue
+    if (readableLeases++ < LEASES_MAX)
       leases.push({ id, ttlSeconds: lease.ttl, leftSeconds, keys, keysTotal: lease.keys.size })
   }
   const claims = [...candidates.values()].slice(0, CLAIMS_MAX).flatMap(claimOf)
-  return { leases, leasesTotal: store.leases.size, claims }
+  return { leases, leasesTotal: seesAll ? store.leases.size : readableLeases, seesAll, claims }
 }
 
 function candidateOf(

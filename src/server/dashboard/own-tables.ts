@@ -38,8 +38,10 @@ export async function serveLocalTables(
   let tables: Inspector | undefined
   try {
     tables = new Inspector(client, { prefix })
-    // Use stale reads of this node's state, which work even without a quorum.
-    return await answerTables(path, { tables, fields, context }, { consistency: 'stale' })
+    // Use stale reads of this node's state, which work even without a quorum. They cannot show the
+    // outcome of a save, so the page then asks for the latest state.
+    const reading = fields.isLatest === true ? {} : ({ consistency: 'stale' } as const)
+    return await answerTables(path, { tables, fields }, reading)
   } catch (error) {
     throw asRpcError(error)
   } finally {

@@ -5,11 +5,12 @@
 import type { TargetFaults } from '../../gen/quorate/v1/faults.js'
 import { AUTH_ERRORS } from '../../machine/auth/errors.js'
 import type { KeyRange } from '../../machine/kv/store.js'
-import type {
-  ClusterAnswer,
-  NodeReport,
-  NodeStatus,
-  Sample,
+import {
+  type ClusterAnswer,
+  FAULT_TTL_MS,
+  type NodeReport,
+  type NodeStatus,
+  type Sample,
 } from '../../replica/dashboard-answers.js'
 import type { TablesNotice } from '../../replica/dashboard-tables.js'
 import { etcdKv } from '../../rpc/etcd-services.js'
@@ -55,6 +56,8 @@ export interface RequestParts {
   /** Returns the cluster's time (ms), by which leases expire. */
   agreedTimeMs(): number
   connect(endpoint: string): Channel
+  /** Returns the caller's user, or '' if authentication is disabled. */
+  userOf(context: CallContext): string
   /** Throws RpcError unless the caller may read these keys. */
   requireRead(context: CallContext, range: KeyRange): void
   /** Rejects with RpcError unless the caller may do everything. */
@@ -139,7 +142,8 @@ export function pageRequests(parts: RequestParts): ReadonlyMap<HttpPath, PageReq
     const since = sinceOf(fields)
     const samples = parts.samples().filter(({ atMs }) => atMs > since)
     const tables = (await parts.gauges()).filter(({ prefix }) => mayRead(context, below(prefix)))
-    return { self, mayWrite, hasKeys: store !== null, nodes, samples, tables: tables.map(noticeOf) }
+    const [user, hasKeys] = [parts.userOf(context), store !== null]
+    return { self, mayWrite, user, hasKeys, nodes, samples, tables: tables.map(noticeOf) }
   }
 
   const mayRead = (context: CallContext, range: KeyRange): boolean => {
@@ -168,13 +172,13 @@ export function pageRequests(parts: RequestParts): ReadonlyMap<HttpPath, PageReq
     listLeases(stored(store), parts.agreedTimeMs(), (range) => mayRead(context, range))
 
   const partition = (fields: Fields, context: CallContext) => {
-    const request = { blockedNodeIds: namesOf(fields, 'peers'), ttlMs: 0 }
+    const request = { blockedNodeIds: namesOf(fields, 'peers'), ttlMs: FAULT_TTL_MS }
     return callAt(nameOf(fields, 'node'), faultInjection.setPartition, request, context)
   }
 
   /** Replaces the faults that the node injects into its messages. */
   const faults = (fields: Fields, context: CallContext) => {
-    const request = { targets: targetsOf(fields), ttlMs: 0 }
+    const request = { targets: targetsOf(fields), ttlMs: FAULT_TTL_MS }
     return callAt(nameOf(fields, 'node'), faultInjection.setFaults, request, context)
   }
 

@@ -1,20 +1,22 @@
 /** Serves the requests of the "Tables" tab with an Inspector. Throws RpcError. */
 import type {
+  CountedJobs,
   JobState,
   JobsAnswer,
   JobsChangedAnswer,
+  NamedJob,
   RowAnswer,
   RowsAnswer,
   SavedAnswer,
 } from '../../replica/dashboard-tables.js'
 import { Code, RpcError } from '../../rpc/status.js'
-import type { CallContext } from '../../rpc/types.js'
 import type { ReadOptions } from '../../tables/api/api.js'
 import { TablesError, type TablesErrorKind } from '../../tables/api/errors.js'
 import { JOB_STATES } from '../../tables/format/job-states.js'
 import { type Inspector, RowChanged } from '../../tables/tools/inspector.js'
 import type { DatePaths } from '../../tables/tools/inspector-api.js'
 import { keyOfText } from '../../tables/tools/typed-key.js'
+import { changeCountedJobs, changeNamedJobs, type JobAction } from './job-changes.js'
 import { jobEntry, rowsAnswer, tablesAnswer } from './table-lists.js'
 import type { TablePath } from './table-requests.js'
 
@@ -35,7 +37,6 @@ type Fields = Readonly<Record<string, unknown>>
 interface Call {
   readonly tables: Inspector
   readonly fields: Fields
-  readonly context: CallContext
   readonly options: ReadOptions
 }
 
@@ -46,8 +47,8 @@ const ANSWERS: Readonly<Record<TablePath, (call: Call) => Promise<unknown>>> = {
   '/dashboard/row': row,
   '/dashboard/jobs': jobs,
   '/dashboard/save-row': saveRow,
-  '/dashboard/retry-jobs': retryJobs,
-  '/dashboard/cancel-jobs': cancelJobs,
+  '/dashboard/retry-jobs': (call) => changeJobs(call, 'retry', 'dead'),
+  '/dashboard/cancel-jobs': (call) => changeJobs(call, 'cancel', stateOf(call.fields)),
 }
 
 export async function answerTables(
@@ -142,32 +143,31 @@ async function jobs({ tables, fields, options }: Call): Promise<JobsAnswer> {
   }
 }
 
-async function retryJobs(call: Call): Promise<JobsChangedAnswer> {
-  const { tables, fields, options } = call
-  const queue = textOf(fields, 'queue')
-  if (fields.isAll === true) return { count: await tables.retryAll(queue, whileAwaited(call)) }
-  return { count: Number(await tables.retry(queue, textOf(fields, 'id'), options)) }
+function changeJobs(
+  { tables, fields, options }: Call,
+  verb: JobAction['verb'],
+  state: JobState,
+): Promise<JobsChangedAnswer> {
+  const action = { tables, verb, state, options, queue: textOf(fields, 'queue') }
+  return fields.counted === undefined
+    ? changeNamedJobs(action, namedJobsOf(fields))
+    : changeCountedJobs(action, countedJobsOf(fields))
 }
 
-async function cancelJobs(call: Call): Promise<JobsChangedAnswer> {
-  const { tables, fields, options } = call
-  const [queue, state] = [textOf(fields, 'queue'), stateOf(fields)]
-  if (fields.isAll === true)
-    return { count: await tables.cancelAll(queue, state, whileAwaited(call)) }
-  return { count: Number(await tables.cancel(queue, textOf(fields, 'id'), { ...options, state })) }
+function namedJobsOf({ jobs }: Fields): NamedJob[] {
+  if (!Array.isArray(jobs) || jobs.length > JOBS_PER_PAGE)
+    throw invalid(`jobs: expected a list of at most ${JOBS_PER_PAGE}`)
+  return jobs.map((job) => ({
+    id: textOf(Object(job), 'id'),
+    fingerprint: textOf(Object(job), 'fingerprint'),
+  }))
 }
 
-/** Returns options that stop a bulk operation once the browser stops waiting for it. */
-function whileAwaited({ context, options }: Call) {
-  let isStopped = false
-  // Use the callback, as `cancelled` stays false: the port keeps a half-closed connection open.
-  context.onCancelled(() => {
-    isStopped = true
-  })
-  const onProgress = (): void => {
-    if (isStopped) throw new RpcError(Code.CANCELLED, 'it was stopped before the last job')
-  }
-  return { ...options, onProgress }
+function countedJobsOf({ counted }: Fields): CountedJobs {
+  const { now, revision, count, after = null } = Object(counted)
+  if (![now, revision, count].every((one) => Number.isSafeInteger(one) && one > 0))
+    throw invalid('counted: expected now, revision and count as positive integers')
+  return { now, revision, count, after: after === null ? null : textOf({ after }, 'after') }
 }
 
 function stateOf(fields: Fields): JobState {

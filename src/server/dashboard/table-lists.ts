@@ -4,15 +4,17 @@ import type { ListedJob } from '../../tables/api/job-api.js'
 import { isPlainObject } from '../../tables/format/json.js'
 import type { Overview, RawRow, RowPage } from '../../tables/tools/inspector-api.js'
 import { textOfKey } from '../../tables/tools/typed-key.js'
+import { fingerprintOf } from './job-changes.js'
 
 const COLUMNS_MAX = 30
 const CELL_LENGTH_MAX = 200
 const DATA_LENGTH_MAX = 4_000
 
 export function tablesAnswer(overview: Overview, now: number): TablesAnswer {
-  const { tables, queues, empty, indexes, crons } = overview
+  const { tables, queues, empty, indexes, crons, revision } = overview
   return {
     now,
+    revision,
     empty,
     tables: tables.map((table) => ({
       ...table,
@@ -72,6 +74,7 @@ export function jobEntry({
 }: ListedJob): JobEntry {
   return {
     ...{ id, attempts, at: msOf(dueAt ?? failedAt) },
+    fingerprint: fingerprintOf(data, attempts),
     data: cut(JSON.stringify(data) ?? '', DATA_LENGTH_MAX),
     failure:
       error === undefined

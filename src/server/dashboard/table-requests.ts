@@ -5,8 +5,6 @@ import type { PageRequest } from './requests.js'
 
 /** The body limit for saving a row. A row has up to 1.4 MB, and its JSON is escaped once more. */
 const ROW_BYTES_MAX = 3 * 1024 * 1024
-/** The timeout for retrying or cancelling all jobs in one state. */
-const BATCHES_MS_MAX = 3_600_000
 
 const REQUESTS = {
   '/dashboard/tables': { isWrite: false },
@@ -14,8 +12,8 @@ const REQUESTS = {
   '/dashboard/row': { isWrite: false },
   '/dashboard/jobs': { isWrite: false },
   '/dashboard/save-row': { isWrite: true, bytesMax: ROW_BYTES_MAX },
-  '/dashboard/retry-jobs': { isWrite: true, timeoutMs: BATCHES_MS_MAX },
-  '/dashboard/cancel-jobs': { isWrite: true, timeoutMs: BATCHES_MS_MAX },
+  '/dashboard/retry-jobs': { isWrite: true },
+  '/dashboard/cancel-jobs': { isWrite: true },
 } as const satisfies Partial<Record<HttpPath, Omit<PageRequest, 'answer'>>>
 
 export type TablePath = keyof typeof REQUESTS

@@ -30,6 +30,8 @@ export interface TablesPageParts extends Pick<PageParts, 'mayWrite' | 'folder' |
   readonly place: string
   /** The port to listen on. 0 picks a free port. */
   readonly port: number
+  /** Whether a command runs the directory's node, because no application has it open. */
+  isBorrowed(): boolean
 }
 
 /** Starts the server. Rejects with the system's error if it cannot listen. */
@@ -47,11 +49,14 @@ export async function serveTablesPage(
   const cluster = async (): Promise<ClusterAnswer> => {
     const overview = await tables.overview({ timeoutMs: NOTICE_TIMEOUT_MS }).catch(() => null)
     const notice = { prefix, queues: overview === null ? [] : queuesOf(overview) }
-    return { self: '', mayWrite, hasKeys: true, nodes: [], samples: [], tables: [notice], place }
+    const application =
+      overview === null ? 'unresponsive' : parts.isBorrowed() ? 'stopped' : 'running'
+    const withoutNodes = { self: '', user: '', hasKeys: true, nodes: [], samples: [] }
+    return { ...withoutNodes, mayWrite, tables: [notice], place, application }
   }
   const requests = new Map<HttpPath, PageRequest>([
     ['/dashboard/cluster', { isWrite: false, answer: cluster }],
-    ...tableRequests((path, fields, context) => answerTables(path, { tables, fields, context })),
+    ...tableRequests((path, fields) => answerTables(path, { tables, fields })),
   ])
   const access = { names: new Set<string>(), hasUsers: () => false }
   const page = servePage({ ...parts, access, admit }, requests, 'start it without --read-only')

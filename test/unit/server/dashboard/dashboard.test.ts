@@ -28,6 +28,7 @@ beforeAll(async () => {
       throw new Error('connects to nobody')
     },
     admit: async () => {},
+    userOf: () => '',
     requireRead: () => {},
     requireRoot: async () => {},
     passedOn: () => ({}),

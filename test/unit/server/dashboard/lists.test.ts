@@ -52,9 +52,19 @@ it('names the holder of a lock or an election, its remaining time, and how many 
     { name: 'jobs', value: '', lease: B, leftSeconds: 50, waiting: 1 },
     { name: 'chief', value: 'worker-7', lease: C, leftSeconds: 50, waiting: 0 },
   ])
-  const hidden = listLeases(store, 11_000, ({ key }) => !key.startsWith('chief/'))
-  expect(hidden.claims).toHaveLength(1)
-  expect(hidden.leases[2]?.keys.map(text)).toEqual(['session/anna'])
+})
+
+it('shows a limited user only the leases whose keys it may all read', () => {
+  const { store, put, grant } = newStore()
+  for (const id of [...LEASES, '400']) grant(id, '60')
+  for (let i = 0; i < 7; i++) put(`mine/${i}`, '', '100')
+  for (let i = 0; i < 7; i++) put(`mine/shared/${i}`, '', '200')
+  put('other/a', '', '200')
+  put(`other/${C}`, '', '300')
+  expect(listLeases(store, 0, ({ key }) => key.startsWith('mine/'))).toMatchObject({
+    ...{ leasesTotal: 1, seesAll: false, claims: [] },
+    leases: [{ id: A, keysTotal: 7 }],
+  })
 })
 
 it('lists the newest changes below a prefix once, and reports whether there were more', () => {
@@ -100,6 +110,7 @@ it('reads a limited number of keys, however many of them the caller may not see'
     asked++
     return false
   })
-  expect(leases).toMatchObject([{ keys: [], keysTotal: 10_500 }])
-  expect(asked).toBe(10_000)
+  expect(leases).toEqual([])
+  // One more call asks for the range of all keys.
+  expect(asked).toBe(10_001)
 })

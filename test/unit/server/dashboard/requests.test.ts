@@ -21,6 +21,7 @@ function setup(parts: Partial<RequestParts>) {
     connect: () => {
       throw new Error('dialled')
     },
+    userOf: () => '',
     requireRead: () => {},
     requireRoot: () => Promise.resolve(),
     passedOn: () => ({}),
