@@ -1,10 +1,14 @@
-/** Requests to the node that served the page. */
+/** Requests to the node that served the page. Each has a timeout. */
 
 /** The auth token of the logged-in user. It lives only in memory, so a reload logs out. */
 let token: string | null = null
 
 /** The access key from the URL that `quorate tables dashboard` prints. */
 const KEY = encodeURIComponent(new URLSearchParams(location.search).get('key') ?? '1')
+/** Longer than the node's own timeout of 5 s, so that the node can report a cause. */
+const TIMEOUT_MS = 8_000
+
+export const NO_RESPONSE = `the ${KEY === '1' ? 'node' : 'command'} does not respond`
 
 export class ApiError extends Error {
   /** The gRPC status code. */
@@ -17,8 +21,10 @@ export class ApiError extends Error {
 }
 
 const UNAVAILABLE = 14
-/** DEADLINE_EXCEEDED and UNAVAILABLE: the write may have been executed. */
-const UNCERTAIN_CODES = [4, 14]
+/**
+ * CANCELLED, UNKNOWN, DEADLINE_EXCEEDED, INTERNAL and UNAVAILABLE: the write may have been executed.
+ */
+const UNCERTAIN_CODES = [1, 2, 4, 13, UNAVAILABLE]
 
 /** Logs in, and keeps the token for later requests. Rejects with ApiError. */
 export async function logIn(name: string, password: string): Promise<void> {
@@ -27,22 +33,30 @@ export async function logIn(name: string, password: string): Promise<void> {
   token = answer.token
 }
 
+export function logOut(): void {
+  token = null
+}
+
+export function isLoggedIn(): boolean {
+  return token !== null
+}
+
+export interface RequestOptions {
+  readonly signal?: AbortSignal | undefined
+  /** Includes the time for the response's body. */
+  readonly timeoutMs?: number
+}
+
 /** Sends a request to the node, and returns its parsed response. Rejects with ApiError. */
 export async function post<Answer>(
   path: string,
   fields: Readonly<Record<string, unknown>> = {},
-  signal?: AbortSignal,
+  { signal, timeoutMs = TIMEOUT_MS }: RequestOptions = {},
 ): Promise<Answer> {
-  const response = await send(path, fields, signal)
-  return response.json()
-}
-
-/** Resolves with the response before its body has arrived. Rejects with ApiError. */
-export async function send(
-  path: string,
-  fields: Readonly<Record<string, unknown>>,
-  signal?: AbortSignal,
-): Promise<Response> {
+  const timeout = AbortSignal.timeout(timeoutMs)
+  const noResponse = (): never => {
+    throw new ApiError(NO_RESPONSE, UNAVAILABLE)
+  }
   const response = await fetch(`dashboard/${path}`, {
     method: 'POST',
     headers: {
@@ -51,12 +65,9 @@ export async function send(
       ...(token === null ? {} : { Authorization: token }),
     },
     body: JSON.stringify(fields),
-    ...(signal === undefined ? {} : { signal }),
-  }).catch((error: Error) => {
-    if (error.name === 'AbortError') throw error
-    throw new ApiError(`the ${KEY === '1' ? 'node' : 'command'} does not respond`, UNAVAILABLE)
-  })
-  if (response.ok) return response
+    signal: signal === undefined ? timeout : AbortSignal.any([signal, timeout]),
+  }).catch(noResponse)
+  if (response.ok) return response.json().catch(noResponse)
   const { message, code } = await response.json().catch(() => ({}))
   throw new ApiError(message ?? `HTTP status ${response.status}`, code ?? UNAVAILABLE)
 }
@@ -65,10 +76,6 @@ export function isOutcomeUnknown(error: unknown): boolean {
   return error instanceof ApiError && UNCERTAIN_CODES.includes(error.code)
 }
 
-/** Describes a failed save. Saving again is safe, because a save compares the revision. */
-export function saveErrorMessage(error: unknown): string {
-  const message = error instanceof Error ? error.message : String(error)
-  return isOutcomeUnknown(error)
-    ? `The save may or may not have succeeded (${message}). Save again to find out.`
-    : `Not saved: ${message}.`
+export function messageOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error)
 }

@@ -34,15 +34,28 @@ export function escapeInvisible(text: string): string {
   )
 }
 
-/** Formats bytes on one line, with escapes such as `\x00` for anything that is not text. */
+/**
+ * Formats bytes on one line, with escapes such as `\x00` for anything that is not text. A backslash
+ * is doubled, so that no two keys look the same.
+ */
 export function formatBytes(bytes: Uint8Array): string {
   const text = textOf(bytes)
-  if (text !== null)
-    return escapeInvisible(text).replace(/[\t\n]/g, (one) => JSON.stringify(one).slice(1, -1))
-  return Array.from(bytes, escapedByte).join('')
+  if (text === null) return Array.from(bytes, escapedByte).join('')
+  return escapeInvisible(text.replace(/[\\\t\n]/g, (one) => JSON.stringify(one).slice(1, -1)))
+}
+
+/** The inverse of `formatBytes`. A backslash that starts no escape stands for itself. */
+export function parseBytes(text: string): Uint8Array {
+  const parts = text.split(/(\\(?:[\\nrt]|x[0-9a-fA-F]{2}|u[0-9a-fA-F]{4}))/)
+  const bytes = parts.flatMap((part, i) => {
+    if (i % 2 === 1 && part[1] === 'x') return Number.parseInt(part.slice(2), 16)
+    return Array.from(encode(i % 2 === 1 ? JSON.parse(`"${part}"`) : part))
+  })
+  return Uint8Array.from(bytes)
 }
 
 function escapedByte(byte: number): string {
+  if (byte === 0x5c) return '\\\\'
   return byte >= 0x20 && byte < 0x7f
     ? String.fromCharCode(byte)
     : `\\x${byte.toString(16).padStart(2, '0')}`
@@ -108,19 +121,11 @@ export function toEditableText(value: Uint8Array): EditableText {
     return { text, hasEscapes: false, bytesOf: (now) => encode(now.replaceAll('\n', end)) }
   const escaped =
     stored === null
-      ? Array.from(value, (byte) => (byte === 0x5c ? '\\\\' : escapedByte(byte))).join('')
+      ? Array.from(value, escapedByte).join('')
       : stored
           .replaceAll('\\', '\\\\')
           .replace(HIDDEN, (one) => Array.from(encode(one), escapedByte).join(''))
-  return { text: escaped, hasEscapes: true, bytesOf: unescaped }
-}
-
-function unescaped(text: string): Uint8Array {
-  const bytes = text.split(/\\(\\|x[0-9a-fA-F]{2})/).flatMap((part, i) => {
-    const isByte = i % 2 === 1 && part !== '\\'
-    return isByte ? Number.parseInt(part.slice(1), 16) : Array.from(encode(part))
-  })
-  return Uint8Array.from(bytes)
+  return { text: escaped, hasEscapes: true, bytesOf: parseBytes }
 }
 
 export function formatSize(bytes: number): string {

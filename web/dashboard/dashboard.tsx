@@ -1,8 +1,11 @@
 /** The dashboard's root component: the tabs, with the cluster's health above each of them. */
-import { useEffect, useState } from 'preact/hooks'
+import type { ComponentChildren } from 'preact'
+import { useCallback, useEffect, useState } from 'preact/hooks'
 import type { ClusterAnswer } from '../../src/replica/dashboard-answers.js'
 import icon from '../shared/icon.svg'
 import { ThemeButton } from '../shared/theme.js'
+import { mayLeave } from './actions.js'
+import { isLoggedIn, logOut, NO_RESPONSE } from './api.js'
 import { Charts } from './charts.js'
 import { Evidence } from './evidence.js'
 import { FaultBanner } from './fault-banner.js'
@@ -13,9 +16,11 @@ import { Links } from './links.js'
 import { Login } from './login.js'
 import { Nodes } from './nodes.js'
 import { JobsSummary, Problems, Summary, WithCode } from './summary.js'
+import { escapeSingleLine } from './table-parts.js'
 import { Tables } from './tables.js'
 import { Trace } from './trace.js'
 import { type ClusterPollState, useCluster } from './use-cluster.js'
+import { StaleReports } from './use-polled.js'
 import { assessHealth, isCutOff, nameOf } from './verdict.js'
 
 const PARTS = [
@@ -32,9 +37,21 @@ type Part = (typeof PARTS)[number]['hash']
 const OWN_DATA_PARTS: readonly Part[] = ['#tables', '#keys', '#leases']
 
 export function Dashboard() {
+  // A logout mounts the page again, which drops all data that the user was allowed to see.
+  const [logouts, setLogouts] = useState(0)
+  const onLogOut = () => {
+    if (!mayLeave()) return
+    logOut()
+    setLogouts(logouts + 1)
+  }
+  return <Page key={logouts} onLogOut={onLogOut} />
+}
+
+function Page({ onLogOut }: { onLogOut: () => void }) {
   const seen = useCluster()
   const { part, address } = useAddress()
   const place = seen.cluster?.place
+  const user = seen.needsLogin ? '' : (seen.cluster?.user ?? '')
   // Hide the key-value tabs if the cluster runs a custom state machine, which has no keys.
   const hasKeys = seen.cluster?.hasKeys !== false
   return (
@@ -52,6 +69,12 @@ export function Dashboard() {
           ))}
           <a href="playground/">Playground</a>
         </nav>
+        {user !== '' && <span class="muted user">{escapeSingleLine(user)}</span>}
+        {user !== '' && isLoggedIn() && (
+          <button type="button" onClick={onLogOut}>
+            Log out
+          </button>
+        )}
         <ThemeButton />
       </header>
       <Body {...{ seen, part, address }} />
@@ -69,66 +92,97 @@ function Body({
   address: URLSearchParams
 }) {
   const { cluster, samples, problem, needsLogin } = seen
+  const { reports, report } = useStaleReports()
   if (needsLogin) return <Login />
   if (cluster === null)
     return <p role="status">{problem === '' ? 'Loading …' : <WithCode text={problem} />}</p>
-  if (cluster.place !== undefined)
-    return (
-      <>
-        {problem === '' ? (
-          <JobsSummary tables={cluster.tables} />
-        ) : (
-          <div class="verdict bad" role="alert">
-            <p>
-              <strong>The command does not respond.</strong> The data below is stale. Start{' '}
-              <code>quorate tables dashboard</code> again, and open its new address.
-            </p>
-          </div>
-        )}
-        <Tables {...{ cluster, address }} />
-      </>
-    )
-  const verdict = assessHealth(cluster)
+  const isOfNode = cluster.place === undefined
+  const tab = isOfNode ? part : '#tables'
+  const staleness = stalenessOf(cluster, problem, reports, tab)
+  // The health is unknown if the page cannot refresh it.
+  const verdict = isOfNode && problem === '' ? assessHealth(cluster) : null
   return (
-    <>
-      {problem === '' ? (
-        <Summary verdict={verdict} tables={cluster.tables} />
-      ) : (
-        <div class="verdict bad" role="alert">
+    <StaleReports.Provider value={report}>
+      {verdict !== null && <Summary verdict={verdict} tables={cluster.tables} />}
+      {staleness !== null && (
+        <div class="verdict bad staleness" role="alert">
+          <p>{staleness}</p>
+        </div>
+      )}
+      {cluster.application === 'stopped' && staleness === null && (
+        <div class="verdict warn" role="status">
           <p>
-            <strong>This page's node does not respond.</strong> The data below is stale.
-            <Others cluster={cluster} />
+            <strong>The application has stopped.</strong> You can view and edit its data, but no job
+            runs until it starts again.
           </p>
         </div>
       )}
+      {!isOfNode && problem === '' && <JobsSummary tables={cluster.tables} />}
       <FaultBanner cluster={cluster} />
-      {problem === '' && OWN_DATA_PARTS.includes(part) && isCutOff(cluster) && (
-        <div class="verdict bad" role="alert">
-          <p>
-            <strong>
-              This page's node, {nameOf(cluster, cluster.self)}, is cut off from the cluster.
-            </strong>{' '}
-            The data below may be stale.
-            <Others cluster={cluster} />
-          </p>
-        </div>
-      )}
-      {part === '#cluster' && (
-        <>
-          <Problems problems={verdict.problems} />
-          <Nodes cluster={cluster} />
-          <Charts samples={samples} />
-          <Evidence cluster={cluster} />
-        </>
-      )}
-      {part === '#tables' && <Tables {...{ cluster, address }} />}
-      {part === '#keys' && <Keys mayWrite={cluster.mayWrite} />}
-      {part === '#leases' && <Leases />}
-      {part === '#links' && <Links cluster={cluster} />}
-      {part === '#trace' && <Trace cluster={cluster} />}
-      {part === '#incidents' && <Incidents cluster={cluster} />}
+      <div class={staleness === null ? 'tab' : 'tab outdated'}>
+        {tab === '#cluster' && (
+          <>
+            <Problems problems={verdict?.problems ?? []} />
+            <Nodes cluster={cluster} />
+            <Charts samples={samples} />
+            <Evidence cluster={cluster} />
+          </>
+        )}
+        {tab === '#tables' && <Tables {...{ cluster, address }} />}
+        {tab === '#keys' && <Keys mayWrite={cluster.mayWrite} />}
+        {tab === '#leases' && <Leases />}
+        {tab === '#links' && <Links cluster={cluster} />}
+        {tab === '#trace' && <Trace cluster={cluster} />}
+        {tab === '#incidents' && <Incidents cluster={cluster} />}
+      </div>
+    </StaleReports.Provider>
+  )
+}
+
+/** Collects the reasons why views cannot refresh. */
+function useStaleReports() {
+  const [reports, setReports] = useState<readonly { readonly problem: string }[]>([])
+  const report = useCallback((problem: string) => {
+    const added = { problem }
+    setReports((all) => [...all, added])
+    return () => setReports((all) => all.filter((one) => one !== added))
+  }, [])
+  return { reports, report }
+}
+
+/** Explains why the tab's data is stale, or returns null. `problem` is that of the cluster's poll. */
+function stalenessOf(
+  cluster: ClusterAnswer,
+  problem: string,
+  reports: readonly { readonly problem: string }[],
+  tab: Part,
+): ComponentChildren {
+  const line = (title: string, advice: ComponentChildren, verb = 'is') => (
+    <>
+      <strong>{title}</strong> The data below {verb} stale.{advice}
     </>
   )
+  const others = <Others cluster={cluster} />
+  if (problem === NO_RESPONSE && cluster.place !== undefined) {
+    const advice =
+      ' If it has exited, run `quorate tables dashboard` again, and open its new address.'
+    return line('The command does not respond.', <WithCode text={advice} />)
+  }
+  if (problem === NO_RESPONSE) return line("This page's node does not respond.", others)
+  if (problem === '' && cluster.application === 'unresponsive')
+    return line(
+      'The application or its store does not respond.',
+      ' It may be frozen, restarting or without a quorum.',
+    )
+  const cause = problem || reports[0]?.problem
+  if (cause !== undefined)
+    return line('This page cannot refresh.', [
+      <WithCode key="cause" text={` Cause: ${escapeSingleLine(cause)}.`} />,
+      others,
+    ])
+  if (!OWN_DATA_PARTS.includes(tab) || !isCutOff(cluster)) return null
+  const name = nameOf(cluster, cluster.self)
+  return line(`This page's node, ${name}, is cut off from the cluster.`, others, 'may be')
 }
 
 /** The dashboards of the other nodes. */
@@ -152,7 +206,9 @@ function Others({ cluster: { self, nodes } }: { cluster: ClusterAnswer }) {
 function useAddress(): { readonly part: Part; readonly address: URLSearchParams } {
   const [whole, setWhole] = useState(location.hash)
   useEffect(() => {
-    const onChange = () => setWhole(location.hash)
+    // The browser has already changed the URL, so restore it if the user keeps an edit.
+    const onChange = ({ oldURL }: HashChangeEvent) =>
+      mayLeave() ? setWhole(location.hash) : history.pushState(null, '', oldURL)
     addEventListener('hashchange', onChange)
     return () => removeEventListener('hashchange', onChange)
   }, [])

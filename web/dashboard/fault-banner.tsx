@@ -1,29 +1,26 @@
 /** A banner on every tab, so that nobody mistakes an injected fault for a real one. */
-import { useState } from 'preact/hooks'
+import { useEffect, useState } from 'preact/hooks'
 import type { ClusterAnswer } from '../../src/replica/dashboard-answers.js'
+import { ActionButton } from './actions.js'
 import { faultyNodes, healAll } from './faults.js'
 
 export function FaultBanner({ cluster }: { cluster: ClusterAnswer }) {
   const [problem, setProblem] = useState('')
   const nodes = faultyNodes(cluster)
-  if (nodes.length === 0) return null
-  const heal = () =>
-    healAll(cluster).then(
-      () => setProblem(''),
-      (error: Error) => setProblem(error.message),
-    )
+  const isOver = nodes.length === 0
+  useEffect(() => setProblem(''), [isOver])
+  if (isOver) return null
+  const heal = () => healAll(cluster).then(setProblem)
   return (
     <div class="verdict warn" role="status">
       <p>
         <strong>Fault injection is active.</strong> {listed(nodes.map(({ name }) => name))}{' '}
         {nodes.length === 1 ? 'drops, delays' : 'drop, delay'} or{' '}
         {nodes.length === 1 ? 'falsifies' : 'falsify'} messages on purpose.
-        {problem !== '' && ` Could not end them: ${problem}`}
+        {problem !== '' && ` Could not end the faults of ${problem}.`}
       </p>
       {cluster.mayWrite ? (
-        <button type="button" onClick={heal}>
-          End all faults
-        </button>
+        <ActionButton onAct={heal}>End all faults</ActionButton>
       ) : (
         <code>quorate heal; quorate fault clear</code>
       )}

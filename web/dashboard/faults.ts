@@ -1,13 +1,11 @@
 /** Finds, sets and clears injected faults. */
 import type { ClusterAnswer, NodeReport, NodeStatus } from '../../src/replica/dashboard-answers.js'
-import { post } from './api.js'
+import { messageOf, post } from './api.js'
+import { refreshViews } from './use-polled.js'
 
 export const SLOW_MS = 200
 
 export type Fault = 'cut' | 'slow' | 'none'
-
-/** A window event that the page fires after it has changed the cluster, to refresh its views. */
-export const CLUSTER_CHANGED_EVENT = 'quorate-changed'
 
 /** The nodes that drop, delay or lose what they send, or break the rules of PBFT. */
 export function faultyNodes({ nodes }: ClusterAnswer): readonly NodeReport[] {
@@ -17,8 +15,20 @@ export function faultyNodes({ nodes }: ClusterAnswer): readonly NodeReport[] {
   )
 }
 
+/** Sets the fault on each link from a node to a peer. Resolves with the failures, or ''. */
+export function setFaults(
+  links: readonly (readonly [from: NodeReport, to: NodeReport])[],
+  fault: Fault,
+): Promise<string> {
+  return changeEach(
+    links.flatMap(([{ name, status }, to]) =>
+      status === null ? [] : { name, change: () => setFault(status, to.id, fault) },
+    ),
+  )
+}
+
 /** Sets the fault on a node's link to one peer, keeping other links. Rejects with ApiError. */
-export async function setFault(status: NodeStatus, to: string, fault: Fault): Promise<void> {
+async function setFault(status: NodeStatus, to: string, fault: Fault): Promise<void> {
   const node = status.name
   const isCut = status.blocked.includes(to)
   if (isCut !== (fault === 'cut')) {
@@ -31,15 +41,33 @@ export async function setFault(status: NodeStatus, to: string, fault: Fault): Pr
     const slow = { nodeId: to, delayMinMs: SLOW_MS, delayMaxMs: SLOW_MS }
     await post('faults', { node, targets: fault === 'slow' ? [...others, slow] : others })
   }
-  dispatchEvent(new Event(CLUSTER_CHANGED_EVENT))
 }
 
-/** Clears all injected faults on all nodes. Rejects with ApiError. */
-export async function healAll(cluster: ClusterAnswer): Promise<void> {
-  for (const { id, status } of faultyNodes(cluster)) {
+/** Clears the injected faults of all nodes that respond. Resolves with the failures, or ''. */
+export function healAll(cluster: ClusterAnswer): Promise<string> {
+  const heal = async ({ id, status }: NodeReport) => {
     await post('partition', { node: id, peers: [] })
     await post('faults', { node: id, targets: [] })
     if (status?.protocol === 'pbft') await post('byzantine', { node: id, kinds: [] })
   }
-  dispatchEvent(new Event(CLUSTER_CHANGED_EVENT))
+  return changeEach(
+    faultyNodes(cluster).map((node) => ({ name: node.name, change: () => heal(node) })),
+  )
+}
+
+/** Changes the nodes concurrently, so that one that does not respond delays no other. */
+async function changeEach(
+  nodes: readonly { readonly name: string; change(): Promise<void> }[],
+): Promise<string> {
+  const failures = await Promise.all(
+    nodes.map(({ name, change }) =>
+      change()
+        .then(
+          () => [],
+          (error: unknown) => [`${name} (${messageOf(error)})`],
+        )
+        .finally(refreshViews),
+    ),
+  )
+  return failures.flat().join(', ')
 }

@@ -1,16 +1,19 @@
 /** Lists the incidents that the nodes have recorded. Each opens in the playground. */
-import { useEffect, useState } from 'preact/hooks'
+import { useState } from 'preact/hooks'
 import { concat, fromHex } from '../../src/base/bytes.js'
 import type { ListIncidentsResponse } from '../../src/gen/quorate/v1/incidents.js'
 import type { ClusterAnswer } from '../../src/replica/dashboard-answers.js'
 import { Panel } from '../shared/components.js'
 import { HANDOVER, type Handover } from '../shared/handover.js'
 import { post } from './api.js'
+import { usePolledRead } from './use-polled.js'
 
 const EVERY_MS = 5_000
 /** Recordings belong to the same incident if their times are this close. */
 const SAME_MS = 30_000
 const SHOWN_MAX = 200
+/** The timeout for one node's list. It is short, so that a frozen peer does not delay the rest. */
+const LIST_TIMEOUT_MS = 2_500
 
 const REASONS: ReadonlyMap<string, string> = new Map([
   ['election', 'an election'],
@@ -103,34 +106,24 @@ function grouped(stored: readonly Stored[]): Stored[][] {
 }
 
 function useStored(nodes: readonly Node[]) {
-  const [seen, setSeen] = useState<{ stored: Stored[] | null; problems: string[] }>({
-    ...{ stored: null, problems: [] },
-  })
-  useEffect(() => {
-    let isEnded = false
-    let timer = 0
-    const ask = async () => {
-      const problems: string[] = []
-      const of = async (node: Node) => {
-        const answer = await post<ListIncidentsResponse>('incidents', { node: node.id }).catch(
-          (error: Error) =>
-            void problems.push(`${node.name} could not be queried: ${error.message}`),
-        )
-        if (answer?.isRecording === false) problems.push(`${node.name} has recording disabled.`)
-        return answer?.incidents.map((one) => ({ ...one, node })) ?? []
-      }
-      const stored = document.hidden ? null : (await Promise.all(nodes.map(of))).flat()
-      if (isEnded) return
-      if (stored !== null) setSeen({ stored, problems: problems.sort() })
-      timer = setTimeout(ask, EVERY_MS)
+  const read = async (signal: AbortSignal) => {
+    const problems: string[] = []
+    const of = async (node: Node) => {
+      const options = { signal, timeoutMs: LIST_TIMEOUT_MS }
+      const answer = await post<ListIncidentsResponse>(
+        'incidents',
+        { node: node.id },
+        options,
+      ).catch(
+        (error: Error) => void problems.push(`${node.name} could not be queried: ${error.message}`),
+      )
+      if (answer?.isRecording === false) problems.push(`${node.name} has recording disabled.`)
+      return answer?.incidents.map((one) => ({ ...one, node })) ?? []
     }
-    ask()
-    return () => {
-      isEnded = true
-      clearTimeout(timer)
-    }
-  }, [nodes.map(({ id }) => id).join()])
-  return seen
+    return { stored: (await Promise.all(nodes.map(of))).flat(), problems: problems.sort() }
+  }
+  const { answer } = usePolledRead(nodes.map(({ id }) => id).join(), read, EVERY_MS)
+  return answer ?? { stored: null, problems: [] }
 }
 
 async function capture(node: Node): Promise<File> {

@@ -1,16 +1,14 @@
 /** A queue: its counts, and the jobs of one state with Retry and Cancel. */
-import { useEffect, useRef, useState } from 'preact/hooks'
+import { useState } from 'preact/hooks'
 import type {
   JobEntry,
   JobState,
   JobsAnswer,
-  JobsChangedAnswer,
   QueueEntry,
 } from '../../src/replica/dashboard-tables.js'
 import { Panel } from '../shared/components.js'
-import { post } from './api.js'
+import { ActionButton, Notice } from './actions.js'
 import { indentJson } from './bytes.js'
-import { CLUSTER_CHANGED_EVENT } from './faults.js'
 import {
   escapeMultiline,
   escapeSingleLine,
@@ -22,6 +20,7 @@ import {
   Problem,
   Time,
 } from './table-parts.js'
+import { type Selection, sizeOf, useJobAction } from './use-job-action.js'
 import { usePolled } from './use-polled.js'
 
 const STATES = [
@@ -36,7 +35,9 @@ const DATA_LENGTH = 100
 interface Props {
   prefix: string
   queue: QueueEntry
+  /** The time and the revision at which the jobs of `queue` were counted. */
   now: number
+  revision: number
   mayWrite: boolean
 }
 
@@ -75,45 +76,49 @@ export function Jobs(props: Props & { state: string | null }) {
 }
 
 function JobList(props: Props & { state: JobState; time: string }) {
-  const { prefix, queue, state, time, now, mayWrite } = props
+  const { prefix, queue, state, time, now, revision, mayWrite } = props
   const [cursors, setCursors] = useState<readonly Pick<JobEntry, 'id' | 'at'>[]>([])
   const place = { prefix, queue: queue.name, state }
   const polled = usePolled<JobsAnswer>('jobs', { ...place, after: cursors.at(-1) })
   const { jobs = [], hasMore = false } = polled.answer ?? {}
-  const { mend, stop, outcome, problem, status } = useMending(place)
+  const { run, stop, isBusy, outcome, bar } = useJobAction(place)
   const all = formatCount(queue[state], `${state} job`)
-  const cancel = (what: string, id?: string) =>
-    confirm(`Cancel ${what}? That cannot be undone.`) && mend('cancel', id)
+  // A running job is rewritten whenever its claim is renewed, so only a list can identify it.
+  const isListed = state === 'running'
+  const every: Selection = isListed ? jobs : { now, revision, count: queue[state], after: null }
+  const everyText = isListed ? formatCount(jobs.length, 'running job') : all
+  const warning = isListed ? ' A handler that has started may still run to its end.' : ''
+  const cancel = (what: string, selection: Selection) =>
+    confirm(`Cancel ${what}? That cannot be undone.${warning}`) && run('cancel', selection)
   const last = jobs.at(-1)
   return (
     <>
-      <div class="list-foot">
-        <p role="status" tabIndex={-1} ref={status}>
-          {outcome}
-        </p>
+      <div class="list-foot job-actions" tabIndex={-1} ref={bar}>
+        <Notice {...outcome} />
         {stop !== null ? (
-          <button type="button" onClick={stop}>
-            Stop
-          </button>
+          <ActionButton onAct={stop}>Stop</ActionButton>
         ) : (
           mayWrite &&
-          queue[state] > 0 && (
+          sizeOf(every) > 0 && (
             <div class="pager">
               {state === 'dead' && (
-                <button type="button" onClick={() => confirm(`Retry ${all}?`) && mend('retry')}>
+                <ActionButton
+                  isBusy={isBusy}
+                  onAct={() => confirm(`Retry ${all}?`) && run('retry', every)}
+                >
                   Retry all
-                </button>
+                </ActionButton>
               )}
-              <button type="button" class="danger" onClick={() => cancel(all)}>
-                Cancel all
-              </button>
+              <ActionButton class="danger" isBusy={isBusy} onAct={() => cancel(everyText, every)}>
+                {isListed && jobs.length < queue[state] ? 'Cancel these' : 'Cancel all'}
+              </ActionButton>
             </div>
           )
         )}
       </div>
-      <Problem text={problem || polled.problem} />
+      <Problem text={polled.problem} />
       <ul class="cards">
-        {jobs.map(({ id, data, attempts, at, failure }) => (
+        {jobs.map(({ id, fingerprint, data, attempts, at, failure }) => (
           <li key={id}>
             <header>
               <h3 class="mono">{escapeSingleLine(id)}</h3>
@@ -125,17 +130,19 @@ function JobList(props: Props & { state: JobState; time: string }) {
               {mayWrite && (
                 <span class="pager">
                   {state === 'dead' && (
-                    <button type="button" onClick={() => mend('retry', id)}>
+                    <ActionButton isBusy={isBusy} onAct={() => run('retry', [{ id, fingerprint }])}>
                       Retry
-                    </button>
+                    </ActionButton>
                   )}
-                  <button
-                    type="button"
+                  <ActionButton
                     class="danger"
-                    onClick={() => cancel(`the job ${escapeSingleLine(id)}`, id)}
+                    isBusy={isBusy}
+                    onAct={() =>
+                      cancel(`the ${state} job ${escapeSingleLine(id)}`, [{ id, fingerprint }])
+                    }
                   >
                     Cancel
-                  </button>
+                  </ActionButton>
                 </span>
               )}
             </header>
@@ -164,43 +171,4 @@ function Data({ data }: { data: string }) {
       <pre class="value">{escapeMultiline(indentJson(data) ?? data)}</pre>
     </details>
   )
-}
-
-/** Retries or cancels one job, or all jobs in this state if no id is given. */
-function useMending(place: { prefix: string; queue: string; state: JobState }) {
-  const [outcome, setOutcome] = useState('')
-  const [problem, setProblem] = useState('')
-  const [running, setRunning] = useState<AbortController | null>(null)
-  const status = useRef<HTMLParagraphElement>(null)
-  // Abort a bulk operation on unmount, because no other view has a button to stop it.
-  useEffect(() => () => running?.abort(), [running])
-  const mend = async (verb: 'retry' | 'cancel', id?: string) => {
-    const done = verb === 'retry' ? 'Retried' : 'Cancelled'
-    const batches = id === undefined ? new AbortController() : null
-    setProblem('')
-    if (batches !== null) {
-      setRunning(batches)
-      setOutcome(verb === 'retry' ? 'Retrying …' : 'Cancelling …')
-    }
-    // Move the focus, because the clicked button disappears with its job.
-    status.current?.focus({ preventScroll: true })
-    try {
-      const fields = { ...place, id, isAll: id === undefined }
-      const { count } = await post<JobsChangedAnswer>(`${verb}-jobs`, fields, batches?.signal)
-      const busy = verb === 'retry' ? ', or a newer job has its id' : ''
-      if (id === undefined) setOutcome(`${done} ${formatCount(count, 'job')}.`)
-      else if (count > 0) setOutcome(`${done} ${escapeSingleLine(id)}.`)
-      else
-        setOutcome(
-          `Nothing has changed: ${escapeSingleLine(id)} is no longer ${place.state}${busy}.`,
-        )
-    } catch (error) {
-      const isStopped = batches?.signal.aborted === true
-      setOutcome(isStopped ? 'Stopped. Completed changes are kept.' : '')
-      if (!isStopped) setProblem(error instanceof Error ? error.message : String(error))
-    }
-    if (batches !== null) setRunning(null)
-    dispatchEvent(new Event(CLUSTER_CHANGED_EVENT))
-  }
-  return { mend, stop: running && (() => running.abort()), outcome, problem, status }
 }

@@ -1,8 +1,9 @@
 /** Shows the keys as a tree of folders, one page at a time. */
-import { useCallback, useEffect, useState } from 'preact/hooks'
-import type { Change, KeyEntry, KeysAnswer } from '../../src/replica/dashboard-answers.js'
+import { useState } from 'preact/hooks'
+import type { KeysAnswer } from '../../src/replica/dashboard-answers.js'
 import { ApiError, post } from './api.js'
 import { formatBytes, formatSize, fromBase64 } from './bytes.js'
+import { usePolledRead } from './use-polled.js'
 
 const PERMISSION_DENIED = 7
 
@@ -11,55 +12,36 @@ interface TreeProps {
   prefix: string
   /** Lists all keys under the prefix, instead of grouping them into folders. */
   isFlat?: boolean
-  /** Recent changes. A list is reloaded if a change affects it. */
-  changes: readonly Change[]
   open: string | null
   onOpen: (key: string) => void
 }
 
-export function KeyTree({ prefix, isFlat = false, changes, open, onOpen }: TreeProps) {
-  const [entries, setEntries] = useState<readonly KeyEntry[] | null>(null)
-  const [next, setNext] = useState<string | null>(null)
-  const [problem, setProblem] = useState('')
-  const load = useCallback(
-    async (from?: string) => {
-      try {
-        const answer = await post<KeysAnswer>('keys', { prefix, isFlat, from })
-        setEntries((known) =>
-          from === undefined ? answer.entries : [...(known ?? []), ...answer.entries],
-        )
-        setNext(answer.next)
-        setProblem('')
-      } catch (error) {
-        const isDenied = error instanceof ApiError && error.code === PERMISSION_DENIED
-        setProblem(
-          isDenied
-            ? 'You may not read all of these keys. Enter a prefix that you may read.'
-            : String(error instanceof Error ? error.message : error),
-        )
-      }
-    },
-    [prefix, isFlat],
-  )
-  const begin = asText(prefix)
-  const changedAt = changes.find(({ key }) => asText(key).startsWith(begin))?.modRevision
-  // Reload when a key under this prefix changes.
-  useEffect(() => {
-    load()
-  }, [load, changedAt])
+export function KeyTree({ prefix, isFlat = false, open, onOpen }: TreeProps) {
+  const [pages, setPages] = useState(1)
+  const read = async (signal: AbortSignal) => {
+    const readPage = (from?: string) =>
+      post<KeysAnswer>('keys', { prefix, isFlat, from }, { signal })
+    let { entries, next } = await readPage()
+    for (let page = 1; page < pages && next !== null; page++) {
+      const more = await readPage(next)
+      entries = [...entries, ...more.entries]
+      next = more.next
+    }
+    return { entries, next }
+  }
+  const { answer, error, problem } = usePolledRead(`${prefix} ${pages}`, read)
+  if (error instanceof ApiError && error.code === PERMISSION_DENIED)
+    return <p role="alert">You may not read all of these keys. Enter a prefix that you may read.</p>
   if (problem !== '') return <p role="alert">{problem}</p>
-  if (entries === null) return <p class="muted">Loading …</p>
+  if (answer === null) return <p class="muted">Loading …</p>
+  const { entries, next } = answer
+  const begin = asText(prefix)
   if (entries.length === 0 && next === null) return <p class="muted">No keys.</p>
   return (
     <ul class="tree">
       {entries.map((entry) =>
         entry.type === 'Folder' ? (
-          <Folder
-            key={entry.prefix}
-            {...{ changes, open, onOpen }}
-            prefix={entry.prefix}
-            of={begin}
-          />
+          <Folder key={entry.prefix} {...{ open, onOpen }} prefix={entry.prefix} of={begin} />
         ) : (
           <li key={entry.key}>
             <button
@@ -76,7 +58,7 @@ export function KeyTree({ prefix, isFlat = false, changes, open, onOpen }: TreeP
       )}
       {next !== null && (
         <li>
-          <button type="button" onClick={() => load(next)}>
+          <button type="button" onClick={() => setPages(pages + 1)}>
             Show more
           </button>
         </li>

@@ -1,8 +1,8 @@
 /** Shows one key: its value, its history, and an editor that detects concurrent changes. */
-import { useCallback, useEffect, useRef, useState } from 'preact/hooks'
+import { useEffect, useRef, useState } from 'preact/hooks'
 import type { Change } from '../../src/replica/dashboard-answers.js'
 import { Badge, Panel } from '../shared/components.js'
-import { saveErrorMessage } from './api.js'
+import { Notice } from './actions.js'
 import {
   escapeInvisible,
   formatBytes,
@@ -11,103 +11,117 @@ import {
   hexDump,
   indentJson,
   textOf,
-  toEditableText,
 } from './bytes.js'
-import { Difference } from './difference.js'
+import { KeyEditor } from './key-editor.js'
 import { KeyHistory } from './key-history.js'
-import { readKey, type Version, writeKey } from './store.js'
+import { readKey, refreshKey, type Version } from './store.js'
+import { Problem } from './table-parts.js'
+import { usePolledRead } from './use-polled.js'
 
 /** The number of bytes to show. More would make the page slow. */
 const SHOWN_BYTES_MAX = 100_000
 const FORMATS = ['Text', 'JSON', 'Hex'] as const
 type Format = (typeof FORMATS)[number]
-const NOTHING = new Uint8Array()
 
-/** `name`: the key in base64. */
-export function KeyView(props: { name: string; changes: readonly Change[]; mayWrite: boolean }) {
+interface KeyState {
+  readonly version: Version | null
+  /** The newest known version, even if the key has been deleted since. */
+  readonly newest: Version | null
+  /** The revision of the deletion, if the list of changes has it. */
+  readonly deletedAt: number | null
+}
+
+/** `name`: the key in base64. `outcome` explains how a new key was saved. */
+export function KeyView(props: {
+  name: string
+  changes: readonly Change[]
+  mayWrite: boolean
+  outcome: string
+}) {
   const { name, changes, mayWrite } = props
-  const [version, setVersion] = useState<Version | null | undefined>(undefined)
-  /** The last version of a deleted key. */
-  const [last, setLast] = useState<Version | null>(null)
+  const { answer, problem } = usePolledRead<KeyState>(name, (signal, last) =>
+    readState(name, changes, signal, last),
+  )
   const [isEditing, setIsEditing] = useState(false)
-  const [problem, setProblem] = useState('')
+  const [outcome, setOutcome] = useState(props.outcome)
   const box = useRef<HTMLDivElement>(null)
-  const change = changes.find(({ key }) => key === name)
-  const changedAt = change?.modRevision
-  const deletedAt = change?.isDeleted === true ? change.modRevision : null
-  const load = useCallback(async () => {
-    try {
-      const found = await readKey(name)
-      // Read the version before the deletion, unless it has been compacted.
-      const before =
-        found === null && deletedAt !== null
-          ? await readKey(name, deletedAt - 1).catch(() => null)
-          : null
-      setVersion(found)
-      setLast(before)
-      setProblem('')
-    } catch (error) {
-      setProblem(error instanceof Error ? error.message : String(error))
-    }
-  }, [name, deletedAt])
   // Scroll the key into view, because on a phone the list of keys above it fills the screen.
   useEffect(() => {
     const top = box.current?.getBoundingClientRect().top ?? 0
     if (top < 0 || top > innerHeight / 2) box.current?.scrollIntoView()
   }, [])
-  // Reload when the key changes.
-  useEffect(() => {
-    load()
-  }, [load, changedAt])
-  if (version === undefined)
+  if (answer === null)
     return (
       <div ref={box}>
-        <Panel title="Value">{problem === '' ? 'Loading …' : <p role="alert">{problem}</p>}</Panel>
+        <Panel title="Value">{problem === '' ? 'Loading …' : <Problem text={problem} />}</Panel>
       </div>
     )
-  const canEdit = mayWrite && !isEditing
-  const newest = version ?? last
+  const { version, newest, deletedAt } = answer
+  const setEditing = (isOn: boolean, text = '') => {
+    setIsEditing(isOn)
+    setOutcome(text)
+  }
   return (
     <>
       <div ref={box}>
         <Panel
           title="Value"
           aside={
-            canEdit && (
-              <button type="button" onClick={() => setIsEditing(true)}>
+            mayWrite &&
+            !isEditing && (
+              <button type="button" onClick={() => setEditing(true)}>
                 {version === null ? 'Create' : 'Edit'}
               </button>
             )
           }
         >
           <h3 class="mono key-name">{formatBytes(fromBase64(name))}</h3>
-          {problem !== '' && <p role="alert">{problem}</p>}
+          <Notice text={outcome} tone="good" />
           {isEditing ? (
-            <Editor
+            <KeyEditor
               {...{ name, version }}
-              onEnd={() => {
-                setIsEditing(false)
-                load()
-              }}
+              onDone={(_name, text) => setEditing(false, text)}
+              onCancel={() => setEditing(false)}
             />
-          ) : version === null ? (
-            <>
-              <p class="muted">
-                {deletedAt === null
-                  ? 'This key does not exist.'
-                  : `This key was deleted in revision ${deletedAt}.`}
-                {last !== null && ' Its last value was:'}
-              </p>
-              {last !== null && <Shown version={last} />}
-            </>
-          ) : (
+          ) : version !== null ? (
             <Shown version={version} />
+          ) : (
+            <>
+              <p class="muted">{absenceOf(deletedAt, newest)}</p>
+              {newest !== null && <Shown version={newest} />}
+            </>
           )}
         </Panel>
       </div>
       {newest !== null && <KeyHistory newest={newest} />}
     </>
   )
+}
+
+/** Reads the key itself, because the list of changes follows the search and is limited. */
+async function readState(
+  name: string,
+  changes: readonly Change[],
+  signal: AbortSignal,
+  last: KeyState | null,
+): Promise<KeyState> {
+  const version = await refreshKey(name, last?.version ?? null, signal)
+  if (version !== null) return { version, newest: version, deletedAt: null }
+  const { newest = null, deletedAt = null } = last ?? {}
+  const change = changes.find(({ key }) => key === name)
+  if (change?.isDeleted !== true || change.modRevision <= (deletedAt ?? newest?.modRevision ?? 0))
+    return { version, newest, deletedAt }
+  // Read the version before the deletion, unless it has been compacted.
+  const before = await readKey(name, change.modRevision - 1, signal).catch(() => null)
+  return { version, newest: before, deletedAt: change.modRevision }
+}
+
+function absenceOf(deletedAt: number | null, newest: Version | null): string {
+  if (deletedAt !== null)
+    return `This key was deleted in revision ${deletedAt}.${newest === null ? '' : ' Its last value was:'}`
+  return newest === null
+    ? 'This key does not exist.'
+    : 'This key was deleted. The last value that this page saw was:'
 }
 
 function Shown({ version }: { version: Version }) {
@@ -154,78 +168,5 @@ function Shown({ version }: { version: Version }) {
         </p>
       )}
     </>
-  )
-}
-
-/** Saves only if nobody else has changed the key since it was read here. */
-function Editor(props: { name: string; version: Version | null; onEnd: () => void }) {
-  const { name, onEnd } = props
-  const [base, setBase] = useState(props.version)
-  const [form] = useState(() => toEditableText(props.version?.value ?? NOTHING))
-  const [text, setText] = useState(form.text)
-  const [problem, setProblem] = useState('')
-  /** The value from before another client changed it. */
-  const [replaced, setReplaced] = useState<Uint8Array | null>(null)
-  const [isSaving, setIsSaving] = useState(false)
-  const write = async (value: Uint8Array | null) => {
-    setIsSaving(true)
-    try {
-      const written = await writeKey(name, value, base?.modRevision ?? 0)
-      if (written === 'done') return onEnd()
-      const now = await readKey(name)
-      setReplaced(base?.value ?? NOTHING)
-      setBase(now)
-      const others = now === null ? 'deleted it' : 'changed it'
-      setProblem(
-        `Nothing was saved: another client ${others} in the meantime. Save again to replace that.`,
-      )
-    } catch (error) {
-      setProblem(saveErrorMessage(error))
-    }
-    setIsSaving(false)
-  }
-  const remove = () => {
-    if (confirm(`Delete ${formatBytes(fromBase64(name))}?`)) write(null)
-  }
-  return (
-    <form
-      class="editor"
-      onSubmit={(event) => {
-        event.preventDefault()
-        write(form.bytesOf(text))
-      }}
-    >
-      {form.hasEscapes && (
-        <p>
-          This value is not plain text. Here <code>\x0d</code> is one byte in hex, and{' '}
-          <code>\\</code> is a backslash.
-        </p>
-      )}
-      <label for="value" class="unseen">
-        New value
-      </label>
-      <textarea
-        id="value"
-        class="mono"
-        rows={10}
-        value={text}
-        onInput={(event) => setText(event.currentTarget.value)}
-      />
-      {problem !== '' && <p role="alert">{problem}</p>}
-      {replaced !== null && base !== null && <Difference before={replaced} after={base.value} />}
-      <div class="facts">
-        <button type="submit" class="primary" disabled={isSaving}>
-          {isSaving ? 'Saving …' : 'Save'}
-        </button>
-        <button type="button" onClick={onEnd}>
-          Cancel
-        </button>
-        {base !== null && (
-          <button type="button" class="danger" onClick={remove}>
-            Delete
-          </button>
-        )}
-      </div>
-    </form>
   )
 }

@@ -1,24 +1,33 @@
 /** The Keys tab: the tree of keys, the selected key, and live changes. */
-import { useCallback, useEffect, useState } from 'preact/hooks'
+import { useState } from 'preact/hooks'
 import type { Change, ChangesAnswer } from '../../src/replica/dashboard-answers.js'
 import { Panel } from '../shared/components.js'
+import { mayLeave } from './actions.js'
 import { post } from './api.js'
-import { encode, formatBytes, formatSize, fromBase64, toBase64 } from './bytes.js'
+import { formatBytes, formatSize, fromBase64, parseBytes, toBase64 } from './bytes.js'
+import { KeyEditor } from './key-editor.js'
 import { KeyTree } from './key-tree.js'
 import { KeyView } from './key-view.js'
+import { usePolledRead } from './use-polled.js'
 
-const CHANGES_EVERY_MS = 1_000
 const CHANGES_MAX = 50
 
 export function Keys({ mayWrite }: { mayWrite: boolean }) {
   const [search, setSearch] = useState('')
-  const [open, setOpen] = useState<string | null>(null)
-  const prefix = toBase64(encode(search))
-  const { changes, isComplete } = useChanges(prefix)
-  const isNew = search !== '' && mayWrite
+  /** The open key in base64, and how it was saved if it is new. */
+  const [opened, setOpened] = useState<{ name: string; outcome: string } | 'new' | null>(null)
+  const open = opened === 'new' ? null : (opened?.name ?? null)
+  const onOpen = (name: string) => name !== open && mayLeave() && setOpened({ name, outcome: '' })
+  const prefix = toBase64(parseBytes(search))
+  const { changes, isComplete, problem } = useChanges(prefix)
+  const newKey = (
+    <button type="button" onClick={() => opened !== 'new' && mayLeave() && setOpened('new')}>
+      New key
+    </button>
+  )
   return (
     <div class="keys">
-      <Panel title="Keys">
+      <Panel title="Keys" aside={mayWrite && newKey}>
         <div class="search">
           <label for="prefix" class="unseen">
             Keys that begin with
@@ -30,9 +39,9 @@ export function Keys({ mayWrite }: { mayWrite: boolean }) {
             value={search}
             onInput={(event) => setSearch(event.currentTarget.value)}
           />
-          {isNew && (
-            <button type="button" onClick={() => setOpen(prefix)}>
-              Open or create
+          {search !== '' && (
+            <button type="button" onClick={() => onOpen(prefix)}>
+              Open
             </button>
           )}
         </div>
@@ -41,21 +50,30 @@ export function Keys({ mayWrite }: { mayWrite: boolean }) {
             key={prefix}
             prefix={prefix}
             isFlat={search !== ''}
-            changes={changes}
             open={open}
-            onOpen={setOpen}
+            onOpen={onOpen}
           />
         </div>
       </Panel>
       <div class="beside">
-        {open === null ? (
+        {opened === 'new' ? (
+          <Panel title="New key">
+            <KeyEditor
+              name={null}
+              version={null}
+              suggestion={search}
+              onDone={(name, outcome) => setOpened({ name, outcome })}
+              onCancel={() => setOpened(null)}
+            />
+          </Panel>
+        ) : opened === null ? (
           <Panel title="Value">
             <p class="muted">Choose a key to see its value and its history.</p>
           </Panel>
         ) : (
-          <KeyView key={open} name={open} changes={changes} mayWrite={mayWrite} />
+          <KeyView key={open} {...opened} changes={changes} mayWrite={mayWrite} />
         )}
-        <Changes changes={changes} isComplete={isComplete} onOpen={setOpen} />
+        <Changes {...{ changes, isComplete, problem, onOpen }} />
       </div>
     </div>
   )
@@ -64,16 +82,21 @@ export function Keys({ mayWrite }: { mayWrite: boolean }) {
 function Changes(props: {
   changes: readonly Change[]
   isComplete: boolean
+  problem: string
   onOpen: (key: string) => void
 }) {
-  const { changes, isComplete, onOpen } = props
+  const { changes, isComplete, problem, onOpen } = props
   return (
     <Panel
       title="Changes"
       aside={!isComplete && <span class="muted">only the newest are shown</span>}
     >
       {changes.length === 0 && (
-        <p class="muted">Nothing has changed yet. New changes appear here.</p>
+        <p class="muted">
+          {problem === ''
+            ? 'Nothing has changed yet. New changes appear here.'
+            : `No changes can be shown: ${problem}.`}
+        </p>
       )}
       <ol class="changes">
         {changes.map((change) => (
@@ -95,30 +118,13 @@ function Changes(props: {
 
 /** Polls the changes under a prefix once per second, and returns them newest first. */
 function useChanges(prefix: string) {
-  const [seen, setSeen] = useState({ changes: [] as readonly Change[], isComplete: true })
-  const ask = useCallback(
-    async (since: number, known: readonly Change[]) => {
-      const answer = await post<ChangesAnswer>('changes', { prefix, since })
-      const changes = [...answer.changes, ...known].slice(0, CHANGES_MAX)
-      if (answer.changes.length > 0 || since === 0)
-        setSeen({ changes, isComplete: answer.isComplete })
-      return { revision: answer.revision, changes }
-    },
-    [prefix],
-  )
-  useEffect(() => {
-    let isEnded = false
-    let timer = 0
-    let last: { revision: number; changes: readonly Change[] } = { revision: 0, changes: [] }
-    const again = async () => {
-      if (!document.hidden) last = await ask(last.revision, last.changes).catch(() => last)
-      if (!isEnded) timer = setTimeout(again, CHANGES_EVERY_MS)
-    }
-    again()
-    return () => {
-      isEnded = true
-      clearTimeout(timer)
-    }
-  }, [ask])
-  return seen
+  const read = async (signal: AbortSignal, last: ChangesAnswer | null): Promise<ChangesAnswer> => {
+    const since = last?.revision ?? 0
+    const answer = await post<ChangesAnswer>('changes', { prefix, since }, { signal })
+    if (last !== null && answer.changes.length === 0) return { ...last, revision: answer.revision }
+    const changes = [...answer.changes, ...(last?.changes ?? [])].slice(0, CHANGES_MAX)
+    return { ...answer, changes }
+  }
+  const { answer, problem } = usePolledRead(prefix, read)
+  return { changes: answer?.changes ?? [], isComplete: answer?.isComplete ?? true, problem }
 }

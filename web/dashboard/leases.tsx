@@ -1,17 +1,14 @@
 /** The tab that shows lock holders, election winners and the remaining time of each lease. */
-import { useEffect, useState } from 'preact/hooks'
 import type { LeasesAnswer } from '../../src/replica/dashboard-answers.js'
 import { Panel } from '../shared/components.js'
-import { post } from './api.js'
 import { formatBytes, fromBase64 } from './bytes.js'
 import { formatDuration } from './table-parts.js'
-
-const EVERY_MS = 1_000
+import { usePolled } from './use-polled.js'
 
 export function Leases() {
-  const { answer, problem } = useLeases()
+  const { answer, problem } = usePolled<LeasesAnswer>('leases')
   if (answer === null) return <p role="status">{problem === '' ? 'Loading …' : problem}</p>
-  const { claims, leases, leasesTotal } = answer
+  const { claims, leases, leasesTotal, seesAll } = answer
   return (
     <>
       <Panel title="Locks and elections">
@@ -64,6 +61,7 @@ export function Leases() {
           )
         }
       >
+        {!seesAll && <p class="muted">You see only the leases whose keys you may read.</p>}
         {leases.length === 0 ? (
           <p class="muted">No leases. A lease deletes its keys when its owner stops renewing it.</p>
         ) : (
@@ -105,26 +103,4 @@ export function Leases() {
       </Panel>
     </>
   )
-}
-
-function useLeases(): { readonly answer: LeasesAnswer | null; readonly problem: string } {
-  const [answer, setAnswer] = useState<LeasesAnswer | null>(null)
-  const [problem, setProblem] = useState('')
-  useEffect(() => {
-    let isEnded = false
-    let timer = 0
-    const ask = async () => {
-      if (!document.hidden)
-        await post<LeasesAnswer>('leases').then(setAnswer, (error: Error) =>
-          setProblem(error.message),
-        )
-      if (!isEnded) timer = setTimeout(ask, EVERY_MS)
-    }
-    ask()
-    return () => {
-      isEnded = true
-      clearTimeout(timer)
-    }
-  }, [])
-  return { answer, problem }
 }

@@ -1,8 +1,13 @@
 /** The Links tab: connectivity between nodes. With fault injection, a click changes a link. */
 import { useState } from 'preact/hooks'
-import type { ClusterAnswer, NodeReport } from '../../src/replica/dashboard-answers.js'
+import {
+  type ClusterAnswer,
+  FAULT_TTL_MS,
+  type NodeReport,
+} from '../../src/replica/dashboard-answers.js'
 import { Panel } from '../shared/components.js'
-import { type Fault, SLOW_MS, setFault } from './faults.js'
+import { ActionButton, Notice } from './actions.js'
+import { type Fault, SLOW_MS, setFaults } from './faults.js'
 import { type LinkState, linkState } from './verdict.js'
 
 const SHOWN: Readonly<Record<LinkState, readonly [sign: string, text: string, tone: string]>> = {
@@ -28,15 +33,9 @@ export function Links({ cluster }: { cluster: ClusterAnswer }) {
     const state = linkState(from, to.id)
     // A click on a cut or slow link heals it.
     const fault = state === 'cut' || state === 'slow' ? 'none' : action
-    try {
-      for (const [one, other] of isBothWays
-        ? [[from, to] as const, [to, from] as const]
-        : [[from, to] as const])
-        if (one.status !== null) await setFault(one.status, other.id, fault)
-      setProblem('')
-    } catch (error) {
-      setProblem(error instanceof Error ? error.message : String(error))
-    }
+    const links = [[from, to] as const, [to, from] as const].slice(0, isBothWays ? 2 : 1)
+    const failures = await setFaults(links, fault)
+    setProblem(failures && `Could not change the link at ${failures}.`)
   }
   return (
     <Panel title="Links">
@@ -63,7 +62,7 @@ export function Links({ cluster }: { cluster: ClusterAnswer }) {
             />{' '}
             both ways
           </label>
-          <span class="muted">A second click heals it.</span>
+          <span class="muted">Click again to heal it, or wait {FAULT_TTL_MS / 1_000} s.</span>
         </fieldset>
       ) : (
         <p class="muted">
@@ -71,7 +70,7 @@ export function Links({ cluster }: { cluster: ClusterAnswer }) {
           <code>--dashboard=write</code>, as <code>quorate dev</code> does.
         </p>
       )}
-      {problem !== '' && <p role="alert">{problem}</p>}
+      <Notice text={problem} />
       <div class="scroll">
         <table class="links">
           <thead>
@@ -115,8 +114,8 @@ function Link(props: { from: NodeReport; to: NodeReport; onClick: (() => void) |
   )
   if (onClick === null || from.status === null) return <span class={`link ${tone}`}>{content}</span>
   return (
-    <button type="button" class={`link ${tone}`} aria-label={label} onClick={onClick}>
+    <ActionButton class={`link ${tone}`} label={label} onAct={onClick}>
       {content}
-    </button>
+    </ActionButton>
   )
 }

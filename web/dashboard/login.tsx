@@ -2,17 +2,14 @@
 import { useState } from 'preact/hooks'
 import { Panel } from '../shared/components.js'
 import { logIn } from './api.js'
-import { CLUSTER_CHANGED_EVENT } from './faults.js'
+import { refreshViews } from './use-polled.js'
 
 export function Login() {
   const [name, setName] = useState('')
   const [password, setPassword] = useState('')
   const [problem, setProblem] = useState('')
   const submit = () =>
-    logIn(name, password).then(
-      () => dispatchEvent(new Event(CLUSTER_CHANGED_EVENT)),
-      (error: Error) => setProblem(error.message),
-    )
+    logIn(name, password).then(refreshViews, (error: Error) => setProblem(error.message))
   return (
     <Panel title="Log in">
       <p class="muted">Authentication is enabled. This page has your user's permissions.</p>

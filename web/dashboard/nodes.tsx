@@ -2,8 +2,9 @@
 import { useState } from 'preact/hooks'
 import type { ClusterAnswer, NodeReport } from '../../src/replica/dashboard-answers.js'
 import { Badge, Panel } from '../shared/components.js'
+import { ActionButton, Notice } from './actions.js'
 import { post } from './api.js'
-import { CLUSTER_CHANGED_EVENT } from './faults.js'
+import { refreshViews } from './use-polled.js'
 import { certificateDays, hasRecentReport, isAlive, lagOf, leaderOf } from './verdict.js'
 
 export function Nodes({ cluster }: { cluster: ClusterAnswer }) {
@@ -94,16 +95,19 @@ function Promote({ node, cluster }: { node: NodeReport; cluster: ClusterAnswer }
   if (leader === null) return null
   const promote = () =>
     post('lead', { node: leader.id, to: node.id }).then(
-      () => dispatchEvent(new Event(CLUSTER_CHANGED_EVENT)),
+      () => {
+        setProblem('')
+        refreshViews()
+      },
       (error: Error) => setProblem(error.message),
     )
   return (
     <>
       {' '}
-      <button type="button" class="small" onClick={promote}>
+      <ActionButton class="small" onAct={promote}>
         Make leader
-      </button>
-      {problem !== '' && <p role="alert">{problem}</p>}
+      </ActionButton>
+      <Notice text={problem} />
     </>
   )
 }

@@ -2,6 +2,7 @@
 import { useState } from 'preact/hooks'
 import type { Cell, RowsAnswer, TableEntry } from '../../src/replica/dashboard-tables.js'
 import { Panel } from '../shared/components.js'
+import { Notice } from './actions.js'
 import { RowDialog, type RowDialogTarget } from './row-dialog.js'
 import { escapeSingleLine, formatCount, linkTo, Pager, Problem, Time } from './table-parts.js'
 import { usePolled } from './use-polled.js'
@@ -17,6 +18,11 @@ export function Rows(props: { prefix: string; table: TableEntry; now: number; ma
   })
   const [cursors, setCursors] = useState(FIRST_PAGE)
   const [opened, setOpened] = useState<RowDialogTarget | null>(null)
+  const [outcome, setOutcome] = useState('')
+  const open = (target: RowDialogTarget) => {
+    setOutcome('')
+    setOpened(target)
+  }
   const { answer, isCurrent, problem } = usePolled<RowsAnswer>('rows', {
     ...{ prefix, table: table.name, ...query, after: cursors.at(-1) },
   })
@@ -36,7 +42,7 @@ export function Rows(props: { prefix: string; table: TableEntry; now: number; ma
       title={escapeSingleLine(table.name)}
       aside={
         mayWrite && (
-          <button type="button" onClick={() => setOpened({ key: null, like: answer })}>
+          <button type="button" onClick={() => open({ key: null })}>
             New row
           </button>
         )
@@ -72,9 +78,10 @@ export function Rows(props: { prefix: string; table: TableEntry; now: number; ma
         </button>
       </div>
       <Problem text={problem} />
-      {answer !== null && (isCurrent || problem === '') && (
-        <>
-          {answer.rows.length > 0 && <Grid {...{ answer, now }} onOpen={setOpened} />}
+      <Notice text={outcome} tone="good" />
+      {answer !== null && (
+        <div class={isCurrent ? '' : 'outdated'}>
+          {answer.rows.length > 0 && <Grid {...{ answer, now }} onOpen={open} />}
           <div class="list-foot" aria-busy={!isCurrent}>
             <p class="muted">
               {formatCount(answer.count, 'row')}
@@ -83,12 +90,13 @@ export function Rows(props: { prefix: string; table: TableEntry; now: number; ma
             </p>
             <Pager cursors={cursors} next={isCurrent ? answer.next : null} onChange={setCursors} />
           </div>
-        </>
+        </div>
       )}
       {opened !== null && (
         <RowDialog
           {...{ prefix, opened, mayWrite }}
           table={table.name}
+          onDone={setOutcome}
           onClose={() => setOpened(null)}
         />
       )}

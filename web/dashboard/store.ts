@@ -1,6 +1,8 @@
 /** Reads and writes of single keys, through etcd's JSON gateway. */
+import { equalBytes } from '../../src/base/bytes.js'
 import { post } from './api.js'
 import { fromBase64, toBase64 } from './bytes.js'
+import type { SaveTarget, Stored } from './saving.js'
 
 export interface Version {
   /** Base64. */
@@ -28,26 +30,55 @@ interface RangeAnswer {
 }
 
 /** Reads a key at a revision (0: latest). Returns null if absent. Rejects with ApiError. */
-export async function readKey(key: string, revision = 0): Promise<Version | null> {
+export function readKey(key: string, revision = 0, signal?: AbortSignal): Promise<Version | null> {
   // Use a serializable read, which also works without a quorum.
-  const { kvs = [] } = await post<RangeAnswer>('v3/kv/range', { key, revision, serializable: true })
+  return range({ key, revision, serializable: true }, signal)
+}
+
+/** Reads a key again. It fetches the value only if it is no longer that of `known`. */
+export async function refreshKey(
+  key: string,
+  known: Version | null,
+  signal: AbortSignal,
+): Promise<Version | null> {
+  if (known === null) return readKey(key, 0, signal)
+  const found = await range({ key, serializable: true, keys_only: true }, signal)
+  return found?.modRevision === known.modRevision ? known : readKey(key, 0, signal)
+}
+
+export function keyTarget(key: string): SaveTarget<Uint8Array> {
+  return {
+    noun: 'key',
+    isSame: equalBytes,
+    read: async () => storedOf(await range({ key })),
+    write: (value, revision) => writeKey(key, value, revision),
+  }
+}
+
+export function storedOf(version: Version | null): Stored<Uint8Array> {
+  return { revision: version?.modRevision ?? 0, value: version?.value ?? null }
+}
+
+async function range(
+  fields: Readonly<Record<string, unknown>>,
+  signal?: AbortSignal,
+): Promise<Version | null> {
+  const { kvs = [] } = await post<RangeAnswer>('v3/kv/range', fields, { signal })
   return kvs[0] === undefined ? null : versionOf(kvs[0])
 }
 
-export type WriteResult = 'done' | 'changed meanwhile'
-
 /** Writes the key if it still has `modRevision`, where 0 means absent. A null value deletes. */
-export async function writeKey(
+async function writeKey(
   key: string,
   value: Uint8Array | null,
   modRevision: number,
-): Promise<WriteResult> {
+): Promise<boolean> {
   const put = value === null ? {} : { key, value: toBase64(value), ignore_lease: modRevision !== 0 }
   const { succeeded } = await post<{ succeeded?: boolean }>('v3/kv/txn', {
     compare: [{ key, target: 'MOD', result: 'EQUAL', mod_revision: modRevision }],
     success: [value === null ? { request_delete_range: { key } } : { request_put: put }],
   })
-  return succeeded === true ? 'done' : 'changed meanwhile'
+  return succeeded === true
 }
 
 function versionOf(kv: KeyValue): Version {

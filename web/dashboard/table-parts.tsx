@@ -58,6 +58,7 @@ export function FailureView({ failure: { error, stack } }: { failure: Failure })
   )
 }
 
+/** Shows why a view has no data. The outcome of an action is a `Notice` instead. */
 export function Problem({ text }: { text: string }) {
   if (text === '') return null
   return (
@@ -75,9 +76,19 @@ export function Pager<Cursor>(props: {
 }) {
   const { cursors, next, onChange } = props
   if (cursors.length === 0 && next === null) return null
+  const turnTo = (to: readonly Cursor[], panel: Element | null) => {
+    onChange(to)
+    // Start the new page at its first entry.
+    panel?.querySelector('.grid')?.scrollTo({ top: 0 })
+    if (panel !== null && panel.getBoundingClientRect().top < 0) panel.scrollIntoView()
+  }
   // Use aria-disabled, because a disabled button would lose the keyboard focus.
   const button = (title: string, to: readonly Cursor[] | null) => (
-    <button type="button" aria-disabled={to === null} onClick={() => to && onChange(to)}>
+    <button
+      type="button"
+      aria-disabled={to === null}
+      onClick={(event) => to && turnTo(to, event.currentTarget.closest('.panel'))}
+    >
       {title}
     </button>
   )

@@ -25,7 +25,7 @@ function OfPrefix(props: { cluster: ClusterAnswer; address: URLSearchParams; pre
   const { mayWrite } = cluster
   const { answer, problem } = usePolled<TablesAnswer>('tables', { prefix })
   const { tables, queues, empty } = useKinds(answer)
-  const { crons = [], now = 0 } = answer ?? {}
+  const { crons = [], now = 0, revision = 0 } = answer ?? {}
   // Remember the default selection, so that it does not change when another table appears.
   const first = useRef('')
   const best = tables.find(({ rows }) => rows > 0) ?? queues[0] ?? tables[0]
@@ -88,7 +88,18 @@ function OfPrefix(props: { cluster: ClusterAnswer; address: URLSearchParams; pre
         ) : name === CRONS ? (
           <Crons {...{ crons, now }} />
         ) : queue !== undefined ? (
-          <Jobs key={name} {...{ prefix, queue, now, mayWrite }} state={address.get('state')} />
+          <Jobs
+            key={name}
+            {...{ prefix, queue, now, revision, mayWrite }}
+            state={address.get('state')}
+          />
+        ) : table === undefined && !empty.includes(name) ? (
+          <Panel title="No such table">
+            <p class="muted key-name">
+              No table or queue <code>{escapeSingleLine(name)}</code> was ever written below{' '}
+              <code>{escapeSingleLine(prefix)}</code>. Choose one from the list.
+            </p>
+          </Panel>
         ) : (
           <Rows
             key={name}

@@ -4,8 +4,13 @@ import type { ClusterAnswer } from '../../src/replica/dashboard-answers.js'
 import type { CommandTrace, RequestTrace, Step } from '../../src/replica/trace/trace.js'
 import { milliseconds, sectionsOf } from '../../src/replica/trace/words.js'
 import { Badge, Panel } from '../shared/components.js'
+import { ActionButton } from './actions.js'
 import { post } from './api.js'
+import { parseBytes } from './bytes.js'
 import { Lanes, Legend, phaseOf } from './trace-lanes.js'
+
+/** Longer than the node's own timeout for a trace, which is 30 s. */
+const TIMEOUT_MS = 33_000
 
 export function Trace({ cluster: { mayWrite } }: { cluster: ClusterAnswer }) {
   const [key, setKey] = useState('')
@@ -14,7 +19,7 @@ export function Trace({ cluster: { mayWrite } }: { cluster: ClusterAnswer }) {
   const run = async (event: Event) => {
     event.preventDefault()
     setResult('running')
-    setResult(await post<CommandTrace>('trace', { key, value }).catch((error: Error) => error))
+    setResult(await tracePut(key, value).catch((error: Error) => error))
   }
   if (!mayWrite)
     return (
@@ -36,9 +41,9 @@ export function Trace({ cluster: { mayWrite } }: { cluster: ClusterAnswer }) {
           <label>
             Value <input value={value} onInput={(e) => setValue(e.currentTarget.value)} />
           </label>
-          <button type="submit" class="primary" disabled={result === 'running'}>
+          <ActionButton class="primary" isBusy={result === 'running'}>
             Write and trace
-          </button>
+          </ActionButton>
           <p aria-live="polite">
             {result === null && (
               <span class="muted">The write is real, and replaces the key's value.</span>
@@ -55,6 +60,14 @@ export function Trace({ cluster: { mayWrite } }: { cluster: ClusterAnswer }) {
         ))}
     </>
   )
+}
+
+/** `typed` is the key in the notation of the Keys tab. */
+async function tracePut(typed: string, value: string): Promise<CommandTrace> {
+  const bytes = parseBytes(typed)
+  const key = new TextDecoder('utf-8', { ignoreBOM: true }).decode(bytes)
+  if (key.includes('\ufffd')) throw new Error('the key must be UTF-8 text')
+  return post('trace', { key, value }, { timeoutMs: TIMEOUT_MS })
 }
 
 function Outcome({ trace: { error, command, nodes } }: { trace: CommandTrace }) {

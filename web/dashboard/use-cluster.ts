@@ -1,10 +1,8 @@
 /** Polls the node for the cluster's state once per second while the page is visible. */
-import { useEffect, useState } from 'preact/hooks'
 import type { ClusterAnswer, Sample } from '../../src/replica/dashboard-answers.js'
 import { ApiError, post } from './api.js'
-import { CLUSTER_CHANGED_EVENT } from './faults.js'
+import { usePolledRead } from './use-polled.js'
 
-const EVERY_MS = 1_000
 /** The number of samples that the charts keep: ten minutes' worth. */
 const SAMPLES_MAX = 300
 /** etcd reports a missing token as INVALID_ARGUMENT, and an expired one as UNAUTHENTICATED. */
@@ -19,49 +17,24 @@ export interface ClusterPollState {
   readonly needsLogin: boolean
 }
 
-const NOTHING: ClusterPollState = { cluster: null, samples: [], problem: '', needsLogin: false }
+interface History {
+  readonly cluster: ClusterAnswer
+  readonly samples: readonly Sample[]
+}
 
 export function useCluster(): ClusterPollState {
-  const [seen, setSeen] = useState(NOTHING)
-  useEffect(() => {
-    let last = NOTHING
-    let timer = 0
-    let isEnded = false
-    const ask = async () => {
-      try {
-        const since = last.samples.at(-1)?.atMs ?? 0
-        const cluster = await post<ClusterAnswer>('cluster', { since })
-        const fresh = cluster.samples.map((sample) => withLatency(sample, cluster))
-        const samples = [...last.samples, ...fresh].slice(-SAMPLES_MAX)
-        last = { cluster, samples, problem: '', needsLogin: false }
-      } catch (error) {
-        const needsLogin = error instanceof ApiError && LOGIN_CODES.includes(error.code)
-        last = {
-          ...last,
-          problem: String(error instanceof Error ? error.message : error),
-          needsLogin,
-        }
-      }
-      if (isEnded) return
-      setSeen(last)
-      clearTimeout(timer)
-      if (!document.hidden) timer = setTimeout(ask, EVERY_MS)
-    }
-    const askNow = () => {
-      clearTimeout(timer)
-      if (!document.hidden) ask()
-    }
-    document.addEventListener('visibilitychange', askNow)
-    addEventListener(CLUSTER_CHANGED_EVENT, askNow)
-    ask()
-    return () => {
-      isEnded = true
-      clearTimeout(timer)
-      document.removeEventListener('visibilitychange', askNow)
-      removeEventListener(CLUSTER_CHANGED_EVENT, askNow)
-    }
-  }, [])
-  return seen
+  const { answer, error } = usePolledRead('cluster', readCluster)
+  const { cluster = null, samples = [] } = answer ?? {}
+  const needsLogin = error instanceof ApiError && LOGIN_CODES.includes(error.code)
+  return { cluster, samples, problem: error?.message ?? '', needsLogin }
+}
+
+async function readCluster(signal: AbortSignal, last: History | null): Promise<History> {
+  const known = last?.samples ?? []
+  const since = known.at(-1)?.atMs ?? 0
+  const cluster = await post<ClusterAnswer>('cluster', { since }, { signal })
+  const fresh = cluster.samples.map((sample) => withLatency(sample, cluster))
+  return { cluster, samples: [...known, ...fresh].slice(-SAMPLES_MAX) }
 }
 
 /** If this node served no requests, uses another node's latency for the newest sample. */

@@ -1,4 +1,5 @@
 /** Derives the cluster's health from the nodes' reports: participants, quorum and problems. */
+import { quorum } from '../../src/consensus/pbft/quorum.js'
 import type { ClusterAnswer, NodeReport, NodeStatus } from '../../src/replica/dashboard-answers.js'
 import {
   combineAlike,
@@ -97,9 +98,7 @@ export function assessHealth(cluster: ClusterAnswer): ClusterHealth {
   const leader = leaderOf(cluster)
   const voters = cluster.nodes.filter(({ id }) => own.configuration?.voters.includes(id))
   const present = voters.filter((node) => takesPart(node, voters, { cluster, leader }))
-  const needed = isPbft(cluster)
-    ? voters.length - (own.pbft?.faultyMax ?? 0)
-    : Math.floor(voters.length / 2) + 1
+  const needed = quorumOf(voters, cluster)
   const suspects = suspectsOf(cluster)
   const gaps = gapsOf(cluster)
   const problems = [
@@ -111,10 +110,12 @@ export function assessHealth(cluster: ClusterAnswer): ClusterHealth {
   if (present.length < needed) {
     const running = voters.filter((node) => isAlive(node, cluster)).length
     const few = running < needed ? `${running} of ${voters.length} are running` : part
+    const changing = voters.filter(isChangingView).map(({ name }) => name)
+    const why = changing.length === 0 ? '' : ` In a view change: ${changing.join(', ')}.`
     return {
       tone: 'bad',
       title: 'No quorum',
-      text: `${few}, and ${needed} are needed: writes wait until then.`,
+      text: `${few}, and ${needed} are needed: writes wait until then.${why}`,
       problems,
     }
   }
@@ -133,17 +134,21 @@ export function assessHealth(cluster: ClusterAnswer): ClusterHealth {
     const title = isProblemKind(worst.kind) ? PROBLEM_KINDS[worst.kind].title : 'Problem'
     return { tone: 'bad', title, text: `${sentence(worst)} ${part}.`, problems }
   }
-  const faulty = present.filter(({ id }) => suspects.includes(id)).length
+  const faulty = present.filter((node) => suspects.includes(node.id) || isByzantine(node)).length
+  const hasLinkFaults = cluster.nodes.some(
+    ({ status }) => status?.faults.length || status?.blocked.length,
+  )
   const spare = present.length - needed - faulty
   // With broken links, the nodes that remain after a failure may be unable to reach each other.
   const more =
     spare <= 0
       ? 'No more may fail'
-      : gaps.length > 0
+      : gaps.length > 0 || hasLinkFaults
         ? 'The next failure may interrupt it'
         : `${spare} more may fail without an interruption`
   const leads = isPbft(cluster) ? `${name} is primary in view` : `${name} is leader in term`
-  const isWhole = present.length === voters.length && problems.length === 0
+  const isWhole =
+    present.length === voters.length && problems.length + faulty === 0 && !hasLinkFaults
   return {
     tone: isWhole ? 'good' : 'warn',
     title: isWhole ? 'Healthy' : 'Degraded',
@@ -231,11 +236,30 @@ function takesPart(
   }: { readonly cluster: ClusterAnswer; readonly leader: { readonly id: string } | null },
 ): boolean {
   if (!isAlive(node, cluster)) return false
-  const { pbft, leader: itsLeader } = node.status ?? {}
-  // The replica has started a view change alone, while the others still follow the primary.
-  const hasLeftAlone = pbft?.active === false && itsLeader !== ''
-  if (hasRecentReport(node) && (hasLeftAlone || pbft?.mute === true)) return false
+  const { status } = node
+  if (status !== null && hasRecentReport(node)) {
+    // These are the states that `quorate status` shows in place of a role, or as a problem.
+    if (isChangingView(node) || status.pbft?.mute || status.pbft?.diverged) return false
+    if (lacksQuorum(status)) return false
+  }
   return reachesQuorum(node, voters, cluster, leader)
+}
+
+function isChangingView(node: NodeReport): boolean {
+  return hasRecentReport(node) && node.status?.pbft?.active === false
+}
+
+/** Whether fault injection makes the replica break the protocol. */
+function isByzantine({ status }: NodeReport): boolean {
+  return status !== null && status.lies.length > 0
+}
+
+function lacksQuorum(status: NodeStatus): boolean {
+  return problemsIn(status).some(({ kind }) => kind === 'no-quorum')
+}
+
+function quorumOf({ length }: readonly NodeReport[], cluster: ClusterAnswer): number {
+  return isPbft(cluster) ? quorum(length) : Math.floor(length / 2) + 1
 }
 
 /** Whether the page's own node may miss writes. The page shows the data of that node. */
@@ -243,7 +267,7 @@ export function isCutOff(cluster: ClusterAnswer): boolean {
   const own = cluster.nodes.find(({ id }) => id === cluster.self)
   if (own?.status?.formed !== true) return false
   const { status } = own
-  if (problemsIn(status).some(({ kind }) => kind === 'no-quorum')) return true
+  if (lacksQuorum(status)) return true
   // Check the links too, because a node reports a lost quorum only after some seconds.
   const voters = cluster.nodes.filter(({ id }) => status.configuration?.voters.includes(id))
   return voters.length > 0 && !reachesQuorum(own, voters, cluster, leaderOf(cluster))
@@ -263,7 +287,7 @@ function reachesQuorum(
   // In Raft, only the link to the leader matters.
   const main = isPbft(cluster) ? undefined : voters.find(({ id }) => id === leader?.id)
   if (main !== undefined && main.id !== node.id) return reaches(main)
-  return voters.filter(reaches).length > voters.length / 2
+  return voters.filter(reaches).length >= quorumOf(voters, cluster)
 }
 
 function isPbft({ nodes }: ClusterAnswer): boolean {
@@ -277,12 +301,16 @@ function isOpen(state: LinkState): boolean {
 /** Returns a problem if the node does not report. */
 function silenceOf(node: NodeReport, cluster: ClusterAnswer): Problem[] {
   const { name, status, endpoint, problem } = node
+  const detail = problem === '' ? '' : `: ${problem}`
   if (!isAlive(node, cluster)) {
-    const cause = node.isLate ? 'does not respond' : 'is down'
+    if (node.isLate) {
+      const advice = 'Check whether its process is frozen, and whether its machine can be reached.'
+      return [{ tone: 'bad', text: `${name} does not respond${detail}.`, advice }]
+    }
     return [
       {
         tone: 'bad',
-        text: `${name} ${cause}${problem === '' ? '' : `: ${problem}`}.`,
+        text: `${name} is down${detail}.`,
         ...(isPbft(cluster)
           ? { advice: 'Check its log for why it exited before you restart it.' }
           : {
@@ -297,7 +325,7 @@ function silenceOf(node: NodeReport, cluster: ClusterAnswer): Problem[] {
     return [
       {
         tone: 'warn',
-        text: `${name} is running, but does not report its status${problem === '' ? '' : `: ${problem}`}.`,
+        text: `${name} is running, but does not report its status${detail}.`,
         advice: 'Query it directly:',
         command: `quorate status --endpoints ${endpoint}`,
       },

@@ -33,7 +33,7 @@ describe('the dashboard of three Raft nodes', () => {
     await page.getByText('Nothing was saved').waitFor()
     // What the other client changed.
     await page.getByText('+   "max": 3').waitFor()
-    await page.getByRole('button', { name: 'Save' }).click()
+    await page.getByRole('button', { name: 'Overwrite' }).click()
     await page.getByText('"max": 2').waitFor()
     await page.getByRole('button', { name: 'Show older versions' }).click()
     await page.getByText('-   "max": 3').waitFor()

@@ -1,19 +1,18 @@
 /** The tab "Tables" on the example application, from `quorate tables dashboard` and from a node. */
-import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { request } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { createInterface } from 'node:readline'
 import type { Browser, Page } from 'playwright-core'
 import { EtcdClient } from 'quorate/client'
 import { openTables, PermanentError, type Tables, table } from 'quorate/tables'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import * as accounts from '../../../examples/accounts/accounts.js'
 import type { LocalCluster } from '../../../src/cli/local/cluster.js'
-import { MAIN, quorate, testCluster } from '../../process/support/cluster.js'
+import { quorate, testCluster } from '../../process/support/cluster.js'
 import { openBrowser, openPage } from './support/browser.js'
+import { startCommand } from './support/dashboard.js'
 
 type NoteKey = string | number | [string, number]
 const layout = { ...accounts.layout, notes: table<unknown, NoteKey>() }
@@ -55,20 +54,6 @@ async function addUsers(db: Tables<typeof layout>, count: number): Promise<void>
   })
   // It waits until both indexes are ready.
   await db.read(({ users }) => Promise.all([users.by.email.count(), users.by.team.count()]))
-}
-
-async function startCommand(...flags: string[]) {
-  const child = spawn(process.execPath, [MAIN, 'tables', 'dashboard', ...flags], {
-    stdio: ['ignore', 'pipe', 'ignore'],
-  })
-  const exited = once(child, 'exit')
-  const [url] = await Promise.race([once(createInterface(child.stdout), 'line'), exited])
-  if (typeof url !== 'string') throw new Error(`the command ended with ${url}`)
-  const stop = () => {
-    child.kill('SIGINT')
-    return exited
-  }
-  return { url, stop }
 }
 
 describe('`quorate tables dashboard` beside a program with only a directory', () => {
@@ -196,6 +181,7 @@ describe('`quorate tables dashboard` beside a program with only a directory', ()
     await page.getByText('Nothing was deleted').waitFor()
     expect(await user('u003')).toMatchObject({ name: 'User 3', team: 'gold' })
     await button(page, 'Save').click()
+    await button(page, 'Overwrite').click()
     await page.getByRole('cell', { name: 'Mine' }).waitFor()
   })
 
@@ -252,8 +238,8 @@ describe('`quorate tables dashboard` beside a program with only a directory', ()
     await button(page, 'u000').waitFor()
     await button(page, 'New row').click()
     const editor = page.getByLabel('Row as JSON')
-    const blank = JSON.parse(await editor.inputValue())
-    await editor.fill(JSON.stringify({ ...blank, email: 'new@example.org', name: 'New' }))
+    const blank = await editor.inputValue()
+    await editor.fill(blank.replace('""', '"new@example.org"').replace('""', '"New"'))
     await page.getByRole('dialog').getByLabel('Key').fill('u005')
     await button(page, 'Save').click()
     await page.getByText('a row with this key exists').waitFor()
@@ -482,15 +468,13 @@ describe("the tab of a node's own dashboard", () => {
     cluster.node('n1').process.pause()
     await button(page, 'Cancel all').click()
     await button(page, 'Stop').click()
-    await page.getByText('Stopped.').waitFor()
     cluster.node('n1').process.resume()
-    const seen: number[] = []
-    const isSteady = async () => {
-      seen.unshift((await other.read(({ mail }) => mail.counts())).waiting)
-      return seen[0] === seen[2]
-    }
-    await expect.poll(isSteady, { timeout: 60_000, interval: 1_000 }).toBe(true)
-    expect(seen[0]).toBeGreaterThan(0)
+    const report = await page.getByText(/^Stopped. Cancelled \d+ of 2,000 jobs/).textContent()
+    const { waiting } = await other.read(({ mail }) => mail.counts())
+    expect(report).toContain(`Cancelled ${2_000 - waiting} of`)
+    await page.getByRole('link', { name: `${waiting.toLocaleString('en')} Waiting` }).waitFor()
+    await button(page, 'Cancel all').click()
+    await page.getByText(`Cancelled ${waiting.toLocaleString('en')} jobs.`).waitFor()
   })
 
   it('has the rights of the user who has logged in', async () => {

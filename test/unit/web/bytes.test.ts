@@ -1,6 +1,12 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { encode, formatBytes, indentJson, toEditableText } from '../../../web/dashboard/bytes.js'
+import {
+  encode,
+  formatBytes,
+  indentJson,
+  parseBytes,
+  toEditableText,
+} from '../../../web/dashboard/bytes.js'
 
 it('indents JSON without changing its numbers, names or escapes', () => {
   const text = String.raw`{"id":7234567890123456789,"id":1.0,"2":[1e999,-0,{}],"1":"\u0041\",:{"}`
@@ -17,6 +23,15 @@ it('an edit keeps all bytes that it does not touch', () => {
     const { text, bytesOf } = toEditableText(value)
     expect(text).not.toMatch(/[\r\u202e]/)
     expect([...bytesOf(`${text}!`)]).toEqual([...value, 0x21])
+  }
+  fc.assert(fc.property(fc.oneof(texts, fc.uint8Array()), isKept), { seed: 1, numRuns: 500 })
+})
+
+it('typing the label of a key gives that key', () => {
+  const piece = fc.constantFrom('\n', '\t', '\r', '\\', 'n', 'x41', 'u202e', 'é', '\u202e', '\0')
+  const texts = fc.array(piece).map((pieces) => encode(pieces.join('')))
+  const isKept = (key: Uint8Array) => {
+    expect([...parseBytes(formatBytes(key))]).toEqual([...key])
   }
   fc.assert(fc.property(fc.oneof(texts, fc.uint8Array()), isKept), { seed: 1, numRuns: 500 })
 })

@@ -27,6 +27,7 @@ function clusterOf(names: readonly string[], given: Given = {}): ClusterAnswer {
         role: name === leader ? 'leader' : 'follower',
         stateHash: 'a',
         faults: [],
+        lies: [],
         warnings: [],
       },
       blocked: names.filter((to) => cut.includes(`${name} ${to}`)),
@@ -40,7 +41,7 @@ function clusterOf(names: readonly string[], given: Given = {}): ClusterAnswer {
     const isLate = late.includes(name)
     return { id: name, name, endpoint: `${name}:2379`, status, ageMs: 0, problem, isLate }
   })
-  return { self: 'n1', mayWrite: false, hasKeys: true, nodes, samples: [], tables: [] }
+  return { self: 'n1', mayWrite: false, user: '', hasKeys: true, nodes, samples: [], tables: [] }
 }
 
 function reporting(cluster: ClusterAnswer, one: ReturnType<typeof problem>): ClusterAnswer {
@@ -104,6 +105,39 @@ describe('the verdict on a cluster', () => {
     expect(assessHealth(cluster).text).toContain(
       `n1 is primary in view 3. ${voting} of 4 replicas are`,
     )
+  })
+
+  it.each([
+    ['is in a view change', { leader: '', pbft: { active: false } }],
+    ['has diverged', { pbft: { diverged: true } }],
+    [
+      'reports no quorum',
+      { diagnosis: { problems: [problem('no-quorum', { what: '', next: '' })] } },
+    ],
+  ])('reports no quorum if one replica is down and another %s', (_, fields) => {
+    const cluster = clusterOf(FOUR, { protocol: 'pbft', down: ['n3'] })
+    Object.assign(cluster.nodes[3]!.status!, fields)
+    expect(assessHealth(cluster)).toMatchObject({
+      title: 'No quorum',
+      text: expect.stringContaining('2 of 4 replicas are participating'),
+    })
+  })
+
+  it.each([
+    [{ lies: ['silent'] }, 'No more may fail'],
+    [{ faults: [{ nodeId: 'n1' }] }, 'The next failure may interrupt it'],
+  ])('is not healthy with the injected fault %j', (fields, text) => {
+    const cluster = clusterOf(FOUR, { protocol: 'pbft' })
+    Object.assign(cluster.nodes[3]!.status!, fields)
+    expect(assessHealth(cluster)).toMatchObject({
+      title: 'Degraded',
+      text: expect.stringContaining(text),
+    })
+  })
+
+  it('does not claim that a frozen node has exited', () => {
+    const { problems } = assessHealth(clusterOf(THREE, { late: ['n3'] }))
+    expect(problems).toMatchObject([{ advice: expect.stringContaining('frozen') }])
   })
 
   it('counts a replica that contradicted itself as one of those that may fail', () => {
