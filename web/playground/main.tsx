@@ -21,6 +21,8 @@ import { FRAME_MS_MAX, PlaybackControls, SPEEDS, type Speed, useKeys } from './t
 import { nodeCountLabel } from './words.js'
 
 const FIRST = 'protocol=raft&seed=1&nodes=5'
+/** The same breakpoint as in playground.css. */
+const ONE_COLUMN = '(max-width: 820px)'
 
 function App() {
   const [view, setView] = useState<View | null>(null)
@@ -36,6 +38,13 @@ function App() {
 
   useUrlSync(view, isPlaying)
   useFocusRecovery()
+  // On a phone, the header would push the ring and the chosen node's buttons off the screen.
+  const stage = useRef<HTMLDivElement>(null)
+  const nodeControls = useRef<HTMLDivElement>(null)
+  useEffect(() => {
+    if (view?.lesson && matchMedia(ONE_COLUMN).matches) stage.current?.scrollIntoView()
+  }, [view?.lesson?.id])
+  useEffect(() => nodeControls.current?.scrollIntoView({ block: 'nearest' }), [selected])
 
   const show = (link: string) => {
     setSelected(null)
@@ -155,7 +164,7 @@ function App() {
         title={nodes === null ? `Seed ${seed} of quorate sim` : 'Cluster'}
         aside={<Choice view={view} open={open} startLesson={startLesson} />}
       >
-        <div class="stage played">
+        <div class="stage played" ref={stage}>
           <LessonCard
             {...{ view, isPlaying }}
             onNext={() => {
@@ -202,7 +211,9 @@ function App() {
                 network. Click a message to lose it.
               </p>
             ) : (
-              <NodeControls {...{ node, scene, protocol, act }} isDrawn={nodes === null} />
+              <div class="node-controls" ref={nodeControls}>
+                <NodeControls {...{ node, scene, protocol, act }} isDrawn={nodes === null} />
+              </div>
             )}
             <NetworkControls scene={scene} act={act} />
             <MessageControls messages={scene.messages} act={act} />

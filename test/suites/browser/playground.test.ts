@@ -9,6 +9,7 @@ import { fileURLToPath } from 'node:url'
 import type { Browser, Locator, Page } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { openBrowser, openPage } from './support/browser.js'
+import { expectInView, saveScreenshot } from './support/dashboard.js'
 
 const program = fileURLToPath(new URL('../../../bin/quorate.js', import.meta.url))
 const SEED = ['--seed', '42', '--for', '1s']
@@ -317,4 +318,22 @@ describe('the playground as static files', () => {
     expect({ errors, missed }).toEqual({ errors: [], missed: [] })
     await page.close()
   })
+})
+
+it("shows a lesson's ring, and a chosen node's buttons, on a phone's screen", async () => {
+  const { page, errors } = await openPlayground('protocol=raft&seed=1&nodes=5')
+  onTestFinished(() => page.close())
+  await page.setViewportSize({ width: 375, height: 667 })
+  await page.evaluate('scrollTo(0, 0)')
+  await page.getByLabel('Lesson', { exact: true }).selectOption({ index: 1 })
+  const next = page.getByRole('button', { name: 'Next', exact: true })
+  await next.waitFor()
+  await expectInView(next)
+  await expectInView(page.locator('.ring'))
+  await saveScreenshot(page, 'lesson')
+  await nodeNamed(page, /^n2/).click()
+  await expectInView(page.getByRole('button', { name: 'Kill' }))
+  await expectInView(page.locator('.ring'))
+  await saveScreenshot(page, 'node')
+  expect(errors).toEqual([])
 })

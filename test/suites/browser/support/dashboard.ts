@@ -9,6 +9,7 @@ import { MAIN } from '../../../process/support/cluster.js'
 
 const LAPTOP = { width: 1_366, height: 650 }
 const PHONE = { width: 375, height: 667 }
+const { SCREENSHOTS } = process.env
 export const POLL = { timeout: 20_000 }
 /** Text with HTML, quotes and a newline, and how a message shows it. */
 export const ODD = `<img src=x onerror=alert(1)>"'\nend`
@@ -44,16 +45,22 @@ export async function openDashboard(
  */
 export async function expectMessage(page: Page, text: string | RegExp, timeout = POLL.timeout) {
   const message = page.getByText(text).first()
-  await message.waitFor({ timeout })
+  await message.waitFor({ timeout }).catch(async (cause) => {
+    const shown = await page.locator('.notice, .verdict').allTextContents()
+    throw new Error(`expected ${text}, but the page says ${JSON.stringify(shown)}`, { cause })
+  })
   await expectInView(message)
   expect(await page.locator('img[src=x]').count()).toBe(0)
-  const folder = process.env['SCREENSHOTS']
-  if (folder === undefined) return
-  const name = String(text).replace(/\W+/g, '-').slice(0, 60)
+  if (SCREENSHOTS === undefined) return
   for (const viewport of [PHONE, LAPTOP]) {
     await page.setViewportSize(viewport)
-    await page.screenshot({ path: join(folder, `${name}-${viewport.width}.png`) })
+    await saveScreenshot(page, String(text))
   }
+}
+
+export async function saveScreenshot(page: Page, title: string): Promise<void> {
+  const name = `${title.replace(/\W+/g, '-').slice(0, 60)}-${page.viewportSize()?.width}.png`
+  if (SCREENSHOTS !== undefined) await page.screenshot({ path: join(SCREENSHOTS, name) })
 }
 
 export async function expectInView(element: Locator): Promise<void> {
