@@ -172,7 +172,7 @@ function stalenessOf(
   if (problem === '' && cluster.application === 'unresponsive')
     return line(
       'The application or its store does not respond.',
-      ' It may be frozen, restarting or without a quorum.',
+      ' The application may be frozen or restarting, or its cluster may lack a quorum.',
     )
   const cause = problem || reports[0]?.problem
   if (cause !== undefined)

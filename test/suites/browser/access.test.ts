@@ -24,16 +24,16 @@ afterAll(() => browser?.close())
 async function enableUsers({ tls, endpoints }: LocalCluster, user: string): Promise<void> {
   const files = tls && ['--cacert', tls.caFile, '--cert', tls.certFile, '--key', tls.keyFile]
   for (const args of [
-    ['user', 'add', 'root', '--new-user-password', 'secret'],
+    ['user', 'add', 'root:secret'],
     ['user', 'grant-role', 'root', 'root'],
-    ['user', 'add', user, '--new-user-password', 'secret'],
+    ['user', 'add', `${user}:secret`],
     ['role', 'add', 'limited'],
     ['role', 'grant-permission', 'limited', 'readwrite', 'mine/', '--prefix'],
     ['user', 'grant-role', user, 'limited'],
     ['auth', 'enable'],
   ]) {
     const ran = await quorate([...args, '--endpoints', endpoints.join(), ...(files ?? [])])
-    expect(ran).toMatchObject({ code: 0 })
+    expect(ran.code, ran.stderr).toBe(0)
   }
 }
 
@@ -48,7 +48,7 @@ it("shows a limited user its name and only its own leases, and none of root's af
   const client = new EtcdClient({ endpoints: cluster.endpoints })
   onTestFinished(() => client.close())
   for (const key of ['mine/a', 'other/a'])
-    await client.put(key, '', { lease: (await client.grant(600)).id })
+    await client.put(key, '', { lease: (await client.grant(600)).ID })
   await enableUsers(cluster, ANN)
   const { page } = await openDashboard(browser, `http://${cluster.endpoint('n1')}/#leases`)
   const leases = () => page.locator('td.keys-of').allTextContents()
@@ -62,7 +62,8 @@ it("shows a limited user its name and only its own leases, and none of root's af
 })
 
 it("edits keys over TLS with the permissions of a client certificate's user", async () => {
-  const cluster = await startCluster({ ...WRITE, nodes: 1, tls: true })
+  const flags = [...WRITE.flags, '--client-cert-auth']
+  const cluster = await startCluster({ flags, nodes: 1, tls: true })
   const { certFile, keyFile } = cluster.tls!
   const user = /CN=(.*)/.exec(new X509Certificate(readFileSync(certFile)).subject)?.[1] ?? ''
   await enableUsers(cluster, user)
