@@ -32,7 +32,7 @@ export interface MethodRules {
   readonly maySerialize?: true
   /** A stream of this method needs a leader only to start, and continues without one. */
   readonly outlastsLeader?: true
-  /** A stream of this method sends later changes, so it ends when its user's access changes. */
+  /** A stream of this method sends later changes, so it ends when its user loses access. */
   readonly sendsChanges?: true
   /** The method changes users, roles or members, and is audited. */
   readonly isChange?: true

@@ -46,6 +46,13 @@ export function allows(rights: Rights, access: Access, { key, end }: KeyRange): 
   return end === '' || (end ?? ABOVE_ALL_KEYS) <= interval.high
 }
 
+/** Whether `after` allows reading every key that `before` does. */
+export function keepsReads(before: Rights, after: Rights): boolean {
+  if (before === after || after.isRoot) return true
+  if (before.isRoot) return false
+  return before.read.every(({ low, high }) => allows(after, 'read', { key: low, end: high }))
+}
+
 function intervalOf({ key, end }: Permission): Interval {
   if (end === '') return { low: key, high: `${key}\0` }
   return { low: key, high: end === '\0' ? ABOVE_ALL_KEYS : end }

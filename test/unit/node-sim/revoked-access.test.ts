@@ -63,28 +63,26 @@ describe.each(['simple', 'jwt'] as const)('with %s tokens', (tokens) => {
     }),
   )
 
-  it(
-    '1,000 watches lose no event, and only a grant to their user ends a stream',
-    { tags: 'slow' },
-    () =>
-      played({ tokens }, async (scene) => {
-        const { root, app, grant } = await withUser(scene)
-        let disconnects = 0
-        const options = { onDisconnect: () => void disconnects++ }
-        const keys = Array.from({ length: 1_000 }, (_, n) => `app/${n % 100}`)
-        const all = await Promise.all(keys.map((key) => follow(app.watch(key, options))))
-        for (let n = 0; n < 100; n++) {
-          await (n % 2 === 0 ? root.userAdd('other', 'secret') : root.userDelete('other'))
-          await root.put(`app/${n}`, 'first')
-        }
-        await sleep(1_000)
-        expect(disconnects).toBe(0)
-        await grant('more')
-        for (let n = 0; n < 100; n++) await root.put(`app/${n}`, 'second')
-        await sleep(3_000)
-        expect(disconnects).toBeGreaterThan(0)
-        expect(new Set(all.map(String))).toEqual(new Set(['first,second']))
-      }),
+  it('1,000 watches lose no event, and only a revocation ends a stream', { tags: 'slow' }, () =>
+    played({ tokens }, async (scene) => {
+      const { root, app, grant } = await withUser(scene)
+      let disconnects = 0
+      const options = { onDisconnect: () => void disconnects++ }
+      const keys = Array.from({ length: 1_000 }, (_, n) => `app/${n % 100}`)
+      const all = await Promise.all(keys.map((key) => follow(app.watch(key, options))))
+      for (let n = 0; n < 100; n++) {
+        await (n % 2 === 0 ? root.userAdd('other', 'secret') : root.userDelete('other'))
+        await root.put(`app/${n}`, 'first')
+      }
+      await grant('more')
+      await sleep(6_000)
+      expect(disconnects).toBe(0)
+      await root.roleRevokePermission('app', rangeOf('more'))
+      for (let n = 0; n < 100; n++) await root.put(`app/${n}`, 'second')
+      await sleep(3_000)
+      expect(disconnects).toBeGreaterThan(0)
+      expect(new Set(all.map(String))).toEqual(new Set(['first,second']))
+    }),
   )
 })
 

@@ -4,7 +4,7 @@ import {
   endOnAccessChange,
   StreamAccess,
 } from '../../../../../src/server/etcd/users/stream-access.js'
-import { auth, enabled, HASH, READ } from '../../../machine/auth/helpers.js'
+import { auth, enabled, HASH, READ, WRITE } from '../../../machine/auth/helpers.js'
 
 const [GRANT, REVOKE] = [auth.grant('some', READ, 'a'), auth.revoke('some', 'a')]
 
@@ -26,7 +26,8 @@ function open(name: string | null, { machine, root } = enabled()) {
 }
 
 test.each([
-  ['a grant', [GRANT], 14],
+  ['a grant', [GRANT], 'event'],
+  ['the grant of the role `root`', [auth.grantRole('ann', 'root')], 'event'],
   ['a new password', [auth.password('ann', HASH.replace(/a$/, 'b'))], 14],
   ['the deletion of the user', [auth.userDelete('ann')], 14],
   ['a change of another user', [auth.userAdd('bob'), auth.grantRole('bob', 'some')], 'event'],
@@ -39,11 +40,23 @@ test.each([
   expect(log).toEqual([expected])
 })
 
-test('no request is served with a permission that the stream did not start with', () => {
-  const { root, log, receive } = open('ann')
-  root(GRANT)
+test.each([
+  ['a permission', [GRANT], [REVOKE], 14],
+  ['the role `root`', [auth.grantRole('ann', 'root')], [auth.revokeRole('ann', 'root')], 14],
+  [
+    'the end of a range',
+    [auth.grant('some', READ, 'a', 'c')],
+    [auth.revoke('some', 'a', 'c'), auth.grant('some', READ, 'a', 'b')],
+    14,
+  ],
+  ['a permission to write', [auth.grant('some', WRITE, 'a')], [REVOKE], 'event'],
+])('a response after the loss of %s that a request could use', (_, gains, losses, expected) => {
+  const { root, log, stream, receive } = open('ann')
+  root(...gains)
   receive('create')
-  expect(log).toEqual([14])
+  root(...losses)
+  stream.write('event')
+  expect(log).toEqual(['create', expected])
 })
 
 test('a stream that served a request without authentication ends when it is enabled again', () => {
