@@ -2,14 +2,14 @@
 import { setImmediate } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
 import { isAborted, onAbort } from '../client/abort.js'
-import type { StateMaps } from './maps.js'
+import { Listeners } from '../tables/store/listeners.js'
+import { CHANGES_MAX, type StateMaps } from './maps.js'
+import { Reads } from './reads.js'
 
 /** How long watches may block the event loop. A single read is never interrupted. */
 const SLICE_MS = 2
 
 interface Watch {
-  /** The maps that the last read has used. */
-  reads: ReadonlySet<string>
   isOutdated: boolean
   isEnded: boolean
   /** Lets the watch read again. Null while its consumer has not asked for the next result. */
@@ -18,26 +18,28 @@ interface Watch {
 
 export class Watches {
   readonly #maps: StateMaps
-  readonly #all = new Set<Watch>()
+  /** All watches, by the paths that their last read has used. */
+  readonly #all = new Listeners<Watch>()
   /** The outdated watches whose consumers wait, oldest first. */
   readonly #due = new Set<Watch>()
-  /** The maps that have changed since the last slice. */
-  readonly #changed = new Set<string>()
+  /** The paths that have changed since the last slice. Null means all. */
+  #changed: Set<string> | null = new Set()
   #isWorking = false
   #isPaused = false
   #isClosed = false
 
   constructor(maps: StateMaps) {
     this.#maps = maps
-    maps.onChange = (name) => {
+    maps.onChange = (paths) => {
       if (this.#all.size === 0) return
-      this.#changed.add(name)
+      if (paths === null || (this.#changed?.size ?? 0) > CHANGES_MAX) this.#changed = null
+      else for (const path of paths) this.#changed?.add(path)
       this.#schedule()
     }
   }
 
   watch<Result>(read: () => Result, signal: AbortSignal | undefined): AsyncGenerator<Result, void> {
-    const watch: Watch = { reads: new Set(), isOutdated: true, isEnded: false, wake: null }
+    const watch: Watch = { isOutdated: true, isEnded: false, wake: null }
     const results = this.#results(watch, read, signal)
     // A generator queues `return` and `throw` behind a pending `next`, so end that wait first.
     const ending =
@@ -58,7 +60,7 @@ export class Watches {
 
   close(): void {
     this.#isClosed = true
-    for (const watch of this.#all) this.#end(watch)
+    for (const watch of this.#all.of(null)) this.#end(watch)
   }
 
   async *#results<Result>(
@@ -68,7 +70,7 @@ export class Watches {
   ): AsyncGenerator<Result, void> {
     if (isAborted(signal) || this.#isClosed) return
     const forget = onAbort(signal, () => this.#end(watch))
-    this.#all.add(watch)
+    this.#all.set(watch, [])
     try {
       for (let last: { readonly copy: Result } | null = null; !watch.isEnded; ) {
         await new Promise<void>((wake) => {
@@ -78,9 +80,9 @@ export class Watches {
           this.#schedule()
         })
         if (watch.isEnded) return
-        const reads = new Set<string>()
+        const reads = new Reads()
         const result = this.#maps.tracking(reads, read)
-        watch.reads = reads
+        if (!watch.isEnded) this.#all.set(watch, reads.all())
         watch.isOutdated = false
         // Compare copies, because the consumer may change its result, for example by sorting it.
         const copy = structuredClone(result)
@@ -123,17 +125,18 @@ export class Watches {
         await null
         if (performance.now() > end) break
       }
-    } while (this.#due.size + this.#changed.size > 0)
+    } while (this.#due.size > 0 || this.#changed?.size !== 0)
     this.#isWorking = false
   }
 
   #markOutdated(): void {
-    if (this.#changed.size === 0) return
-    const changed = [...this.#changed]
-    this.#changed.clear()
-    for (const watch of this.#all) {
-      watch.isOutdated ||= changed.some((name) => watch.reads.has(name))
-      if (watch.isOutdated && watch.wake !== null) this.#due.add(watch)
+    const changed = this.#changed
+    if (changed?.size === 0) return
+    this.#changed = new Set()
+    const outdated = changed === null ? this.#all.of(null) : this.#all.ofAny([...changed].sort())
+    for (const watch of outdated) {
+      watch.isOutdated = true
+      if (watch.wake !== null) this.#due.add(watch)
     }
   }
 }

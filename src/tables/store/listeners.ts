@@ -49,10 +49,16 @@ export class Listeners<L> {
    * once for each of its keys and ranges that matches.
    */
   of(path: string | null): L[] {
-    if (path === null) return [...this.#interests.keys()]
-    const found = [...this.#ofFolder, ...(this.#byPath.get(path) ?? [])]
+    return path === null ? [...this.#interests.keys()] : this.ofAny([path])
+  }
+
+  /** Like `of`, for several sorted paths. A range counts once, however many of them it contains. */
+  ofAny(paths: readonly string[]): L[] {
+    const found = [...this.#ofFolder]
+    for (const path of paths)
+      for (const listener of this.#byPath.get(path) ?? []) found.push(listener)
     if (this.#bySpan === null) return found
-    for (const group of itemsContaining(this.#bySpan, [path]))
+    for (const group of itemsContaining(this.#bySpan, paths))
       if (group !== null) for (const listener of group.listeners) found.push(listener)
     return found
   }

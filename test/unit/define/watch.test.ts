@@ -1,7 +1,8 @@
 import { getEventListeners } from 'node:events'
 import { setImmediate } from 'node:timers/promises'
+import fc from 'fast-check'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { defineMachine, stateMap } from '../../../src/define/index.js'
+import { defineMachine, type ReadonlyStateMap, stateMap } from '../../../src/define/index.js'
 import { definedPartsOf } from '../../../src/machine/defined.js'
 import { hosted } from './hosted.js'
 
@@ -13,6 +14,7 @@ const shop = defineMachine({
       for (const key of keys) state[map].set(key, value)
       if (fails) throw new Error('undone')
     },
+    remove: ({ items }, key: string) => items.delete(key),
   },
   advance: ({ items, context }) => void (context.time > 0 && items.delete('tea')),
 })
@@ -83,6 +85,90 @@ it('reads again only for the maps that it has used, and for a waiting consumer',
   for (const value of [2, 3, 4]) await client.set('others', ['tea'], value).then(settle)
   expect((await results.next()).value).toBe(4)
   expect(read).toHaveBeenCalledTimes(3)
+})
+
+type Read = (items: ReadonlyStateMap<number>) => unknown
+const numbers = (length: number) => Array.from({ length }, (_, at) => String(at))
+
+it.each<[string, Read, string[]]>([
+  ['a key', (items) => items.get('b/2'), ['b/2']],
+  ['a missing key', (items) => items.has('b/3'), ['b/3']],
+  ['a prefix', (items) => items.keys({ prefix: 'b/' }), ['b/1', 'b/2', 'b/3', 'b/4']],
+  ['a start', (items) => items.keys({ start: 'b/4' }), ['b/4', 'b0', 'c']],
+  ['a page', (items) => items.keys({ start: 'b/2', limit: 2 }), ['b/2', 'b/3', 'b/4']],
+  ['the last key', (items) => items.keys({ prefix: 'b/', reverse: true, limit: 1 }), ['b/4']],
+  ['the size', (items) => items.size, ['b/3', 'b0']],
+])('a watch of %s reruns only for the writes that can change it', async (_, read, expected) => {
+  const keys = ['a', 'b/1', 'b/2', 'b/3', 'b/4', 'b0', 'c']
+  const causes: string[] = []
+  for (const key of keys) {
+    const { machine, client } = hosted(shop)
+    await client.set('items', ['a', 'b/1', 'b/2', 'b/4', 'c'], 1)
+    const counted = vi.fn(() => read(machine.state.items))
+    collected(machine.watch(counted))
+    await settle()
+    await client.set('others', keys, 2).then(settle)
+    await client.set('items', [key], 2).then(settle)
+    if (counted.mock.calls.length > 1) causes.push(key)
+  }
+  expect(causes).toEqual(expected)
+})
+
+it('misses no change, whatever it reads', { tags: ['slow'] }, () => {
+  const key = fc.string({ unit: fc.constantFrom('\0', ' ', 'a', 'b', '\uffff'), maxLength: 2 })
+  const range = fc.record(
+    { prefix: key, start: key, limit: fc.nat(3), reverse: fc.boolean() },
+    { requiredKeys: [] },
+  )
+  const anyRead = fc.oneof(
+    {
+      weight: 6,
+      arbitrary: range.map(
+        (one): Read =>
+          (items) =>
+            items.entries(one),
+      ),
+    },
+    key.map(
+      (one): Read =>
+        (items) =>
+          items.get(one),
+    ),
+    fc.constantFrom<Read>(
+      (items) => items.size,
+      (items) => [...items],
+    ),
+  )
+  const writes = fc.array(fc.tuple(key, fc.nat(3)), { minLength: 20, maxLength: 30 })
+  const property = fc.asyncProperty(fc.array(anyRead), writes, async (reads, all) => {
+    const { machine, client } = hosted(shop)
+    const watches = reads.map((read) => collected(machine.watch(({ items }) => read(items))))
+    for (const [one, value] of all) {
+      await (value === 0 ? client.remove(one) : client.set('items', [one], value))
+      for (const _ of reads) await settle()
+      expect(watches.map(({ seen }) => seen.at(-1))).toEqual(
+        reads.map((read) => read(machine.state.items)),
+      )
+    }
+  })
+  return fc.assert(property, { seed: 1, numRuns: 60 })
+})
+
+it('misses no change beyond the limits of its reads, and of the changed keys', async () => {
+  const { machine, client } = hosted(shop)
+  const { seen } = collected(
+    machine.watch(
+      ({ items, others }) =>
+        numbers(1_100)
+          .map((key) => items.get(key))
+          .at(-1) ?? others.size,
+    ),
+  )
+  await settle()
+  await client.set('others', ['tea'], 1).then(settle)
+  await client.set('items', ['1099'], 2).then(settle)
+  await client.set('items', [...numbers(33_000).map((key) => `x${key}`), '1099'], 3).then(settle)
+  expect(seen).toEqual([0, 1, 2, 3])
 })
 
 it('is not misled by a consumer that changes its result', async () => {
