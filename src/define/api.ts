@@ -35,14 +35,21 @@ export interface KeyRange {
   /** The maximum number of keys. Default: no limit. */
   readonly limit?: number | undefined
   /**
-   * Selects in descending order, with `start` as the highest key. It throws in a command, `advance`
-   * and `nextDeadline`. Default: false.
+   * Selects in descending order, with `start` as the highest key. A command, `advance` and
+   * `nextDeadline` cannot use it. Default: false.
    */
   readonly reverse?: boolean | undefined
 }
 
+/** Selects keys of a map in a command, `advance` or `nextDeadline`. */
+export interface ForwardRange extends KeyRange {
+  /** Not available. Store the keys in the order in which you need them. */
+  readonly reverse?: never
+}
+
 /** A map of the state, as a query sees it. Keys are strings, ordered as by `<`. */
-export interface ReadonlyStateMap<Value> extends Iterable<[string, Frozen<Value>]> {
+export interface ReadonlyStateMap<Value, Range extends KeyRange = KeyRange>
+  extends Iterable<[string, Frozen<Value>]> {
   /** The number of keys. */
   readonly size: number
   /** Returns a frozen copy of the value. To change the stored value, call `set`. */
@@ -50,15 +57,15 @@ export interface ReadonlyStateMap<Value> extends Iterable<[string, Frozen<Value>
   /** Returns whether the key exists. */
   has(key: string): boolean
   /** Returns the keys in order. */
-  keys(range?: KeyRange): string[]
+  keys(range?: Range): string[]
   /** Returns the values in key order. */
-  values(range?: KeyRange): Frozen<Value>[]
+  values(range?: Range): Frozen<Value>[]
   /** Returns the keys with their values, in key order. */
-  entries(range?: KeyRange): [string, Frozen<Value>][]
+  entries(range?: Range): [string, Frozen<Value>][]
 }
 
 /** A map of the state, as a command sees it. */
-export interface StateMap<Value> extends ReadonlyStateMap<Value> {
+export interface StateMap<Value> extends ReadonlyStateMap<Value, ForwardRange> {
   /** Stores a copy of the value, which may contain JSON and `Date`s, up to 1 MiB. */
   set(key: string, value: Frozen<Value>): void
   /** Removes the key, and returns whether it existed. */
@@ -84,7 +91,9 @@ export interface CommandContext {
 }
 
 /** The maps, without their write methods. */
-type Readable<Values> = { readonly [Name in keyof Values]: ReadonlyStateMap<Values[Name]> }
+type Readable<Values, Range extends KeyRange = KeyRange> = {
+  readonly [Name in keyof Values]: ReadonlyStateMap<Values[Name], Range>
+}
 /** The first parameter of a query. */
 type QueryState<Values> = Readable<Values> & { readonly context: Pick<CommandContext, 'principal'> }
 /** The first parameter of a command. */
@@ -156,7 +165,7 @@ export interface MachineDefinition<Values, Commands, Queries> {
   /** Runs before the commands of every log entry. Use it to expire data. */
   readonly advance?: (state: CommandState<Values>) => void
   /** Returns the `context.time` at which `advance` must run even if no client writes. */
-  readonly nextDeadline?: (state: Readable<Values>) => number | null | undefined
+  readonly nextDeadline?: (state: Readable<Values, ForwardRange>) => number | null | undefined
 }
 
 /** The options for all calls of a `MachineClient`. */

@@ -2,6 +2,7 @@
 export type {
   CommandContext,
   DefinedMachine,
+  ForwardRange,
   Frozen,
   KeyRange,
   MachineCallOptions,

@@ -2,7 +2,13 @@
 import { expectTypeOf, test } from 'vitest'
 import { z } from 'zod'
 import type { Client } from '../../../src/client/index.js'
-import { defineMachine, type StateMap, stateMap } from '../../../src/define/index.js'
+import {
+  defineMachine,
+  type KeyRange,
+  type ReadonlyStateMap,
+  type StateMap,
+  stateMap,
+} from '../../../src/define/index.js'
 import type { EmbeddedNode, StateMachine } from '../../../src/index.js'
 
 declare const node: EmbeddedNode
@@ -108,5 +114,25 @@ test('a schema must match its function', () => {
     state: {},
     // @ts-expect-error the schema returns a number
     commands: { greet: { args: z.tuple([z.number()]), run: (_, name: string) => name } },
+  })
+})
+
+test('only a query can list in reverse', () => {
+  const count = (items: ReadonlyStateMap<number>) => items.size
+  defineMachine({
+    name: 'a',
+    state: { items: stateMap<number>() },
+    commands: {
+      first: ({ items }) => items.keys({ limit: count(items) }),
+      // @ts-expect-error a command cannot
+      last: ({ items }) => items.keys({ reverse: true }),
+      // @ts-expect-error nor can it pass on a range that may have the option
+      list: ({ items }, range: KeyRange) => items.entries(range),
+    },
+    queries: { highest: ({ items }) => items.values({ reverse: true }) },
+    // @ts-expect-error nor can advance
+    advance: ({ items }) => items.entries({ reverse: true }),
+    // @ts-expect-error nor can nextDeadline
+    nextDeadline: ({ items }) => items.values({ reverse: true, limit: count(items) })[0],
   })
 })
