@@ -11,6 +11,8 @@ export interface DefinedParts {
   heapBytes(): number
   /** Returns which of `advance` and `nextDeadline` threw at its last call, and why. Null if none. */
   failure(): { readonly name: string; readonly why: string } | null
+  /** The node sets this to the last index that it had applied before its restart. */
+  replayedThrough: number
   /** While paused, watches yield nothing. `close` ends them, and all later ones. */
   readonly watches: { setPaused(isPaused: boolean): void; close(): void }
 }

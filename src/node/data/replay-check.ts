@@ -50,6 +50,7 @@ export class ReplayCheck {
     this.#file = dataDir.file(REPLAY_FILE)
     this.#owner = `${FORMAT} ${clusterOf(dataDir.identity)} ${dataDir.identity.uid}`
     this.#expected = decode(this.#owner, readIfExists(this.#file, dataDir.disk) ?? '')
+    machine.replayedThrough = this.#expected?.index ?? 0
     life.atEnd('files', async () => {
       await this.#saving
       await this.#save()
@@ -97,7 +98,10 @@ export class ReplayCheck {
   }
 
   tick(now: number): void {
-    if (this.#isBeyondLog()) this.#expected = null
+    if (this.#isBeyondLog()) {
+      this.#expected = null
+      this.#machine.replayedThrough = 0
+    }
     if (this.#heldSnapshots.length > 0 && this.pending === null)
       for (const release of this.#heldSnapshots.splice(0)) release()
     if (this.#unsaved === null || this.#saving !== null || now < this.#saveAt) return

@@ -21,6 +21,37 @@ it.each(['raft', 'pbft'] as const)(
     }),
 )
 
+it('the log line of a failed command has its index and version, and marks a replay', () =>
+  withShop({ protocol: 'raft', members: 1 }, async (scene, only) => {
+    const [lines, indices] = [[] as object[], new Set<number>()]
+    const faulty = defineMachine({
+      name: 'shop',
+      state: {},
+      commands: {
+        sell({ context }) {
+          indices.add(context.index)
+          throw new TypeError('a bug')
+        },
+      },
+    })
+    const at = (level: string) => (fields: object, text: string) =>
+      void lines.push({ level, text, ...fields })
+    const log = { ...SILENT, warn: at('warn'), error: at('error') }
+    scene.code.set(only, () => Object.assign(faulty.create(), { [MACHINE_LOG]: log }))
+    for (const client of ['first', 'second']) {
+      await scene.stop(only)
+      await scene.start(only)
+      await expect(faulty.connect(scene.cluster.quorate(client)).sell()).rejects.toThrow('a bug')
+    }
+    const [first, second] = indices
+    const text = expect.stringContaining(`(replay of index ${first}, version 1)`)
+    expect(lines).toMatchObject([
+      { level: 'error', index: first, version: 1, replayed: false },
+      { level: 'warn', index: first, version: 1, replayed: true, text },
+      { level: 'error', index: second, version: 1, replayed: false },
+    ])
+  }))
+
 describe.each(['advance', 'nextDeadline'] as const)('while %s throws', (name) => {
   const fragile = defineMachine({
     name: 'shop',
