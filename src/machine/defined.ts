@@ -11,6 +11,11 @@ export interface DefinedParts {
   heapBytes(): number
   /** Returns which of `advance` and `nextDeadline` threw at its last call, and why. Null if none. */
   failure(): { readonly name: string; readonly why: string } | null
+  /**
+   * Returns the sorted names of the commands that this version can execute. Absent if the machine's
+   * module imports an older copy of the package.
+   */
+  commandsAt?(version: number): string[]
   /** The node sets this to the last index that it had applied before its restart. */
   replayedThrough: number
   /** While paused, watches yield nothing. `close` ends them, and all later ones. */

@@ -7,7 +7,7 @@ import type { StateMachine } from '../machine/state-machine.js'
 import { dataRefused } from '../replica/errors.js'
 import type { Storage } from '../replica/storage.js'
 import type { NodeConfig } from './config.js'
-import { machineMismatchError } from './data/machine-record.js'
+import { checkCommands, machineMismatchError } from './data/machine-record.js'
 import { ownStartupRecord, witnessesNeeded } from './directory/new-key.js'
 import { StartsFile } from './directory/starts-file.js'
 import { openDirectory, openFiles } from './directory/storage.js'
@@ -43,7 +43,9 @@ export async function open<M extends TaggedUnion, R extends TaggedUnion>(
   const { log, life, host, machine = new KvMachine() } = parts
   const tls = openTls(given, log, life.closed)
   const dataDir = await openDirectory(given, life, host.disk)
-  const refusal = machineMismatchError(dataDir, identityOf(machine))
+  const refusal =
+    machineMismatchError(dataDir, identityOf(machine)) ??
+    checkCommands(dataDir, machine, given, log)
   if (refusal !== null) {
     await dataDir.uncount()
     throw refusal

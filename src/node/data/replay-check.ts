@@ -64,6 +64,11 @@ export class ReplayCheck {
     return `catching up: the replay has not reached index ${index}, where the state is verified`
   }
 
+  /** Whether the replay has passed the check, or there was nothing to check. */
+  get isVerified(): boolean {
+    return this.#expected === null
+  }
+
   /** Resolves once nothing is pending, the node has stopped, or the timeout has passed. */
   async settled(timeoutMs: number): Promise<void> {
     const { life } = this.#node
