@@ -149,7 +149,7 @@ export async function startEmbeddedNode(
 }
 
 function statusOf(node: Node): QuorateNodeStatus {
-  const { replica, protocol, requests, members, status, data } = node
+  const { replica, protocol, requests, members, status, data, life } = node
   const archive = data.archiver?.status()
   const { core, leader } = replica
   const appliedIndex = replica.appliedIndex()
@@ -169,6 +169,7 @@ function statusOf(node: Node): QuorateNodeStatus {
     },
     formed: core !== undefined,
     ready: status.notReady() === null,
+    time: core === undefined ? 0 : Math.max(replica.machine.time, core.time ?? life.clock.wall()),
     machineVersion: members.machines.version,
     warnings: status.problems.list().map(warningOf),
     ...(archive?.isSending === true && { archiveBehindMs: archive.behindMs }),

@@ -138,7 +138,9 @@ export class Replica<M extends { readonly type: string }, R> {
       trees === null
         ? null
         : new StateTransfer({ ...setup, snapshots, owner, trees, limits: fetcher })
-    this.queue = new MachineQueue(this.machine, snapshots, setup)
+    // PBFT's agreed time follows the wall clock, which a restart does not set back.
+    const savesTime = () => parts === undefined && this.driver.coreStatus.isLogFull !== true
+    this.queue = new MachineQueue(this.machine, snapshots, setup, savesTime)
     this.#retention = new SnapshotRetention({
       files: snapshots.files,
       queue: this.queue,

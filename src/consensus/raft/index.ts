@@ -26,6 +26,7 @@ import { noteDamage } from './repair.js'
 import { decodeShape, encodeShape, shapeOf } from './shape.js'
 import { configurationOf, leaderOf, type State } from './state.js'
 import { stepState } from './step.js'
+import { leaderTime } from './time.js'
 import { successors } from './transfer.js'
 
 export type { Message } from './messages.js'
@@ -62,6 +63,7 @@ export class Raft implements Core<Message, WalRecord> {
       role,
       term: s.term,
       leader: leaderOf(s),
+      time: s.role.type === 'leader' ? leaderTime(s, s.role) : s.agreedTime,
       firstIndex: s.log.offset.index + 1,
       lastIndex: lastIndex(s.log),
       commitIndex: s.commitIndex,

@@ -37,6 +37,10 @@ export class ReplayCheck {
   /** The record of the previous run, until the replay has reached it. */
   #expected: StateRecord | null
   #unsaved: StateRecord | null = null
+  /** The hash after the last entry that was checked or recorded. */
+  #hash: string | null = null
+  /** False if only empty entries without an effect are unsaved. Those are saved at the close. */
+  #isSaveDue = false
   #saving: Promise<void> | null = null
   #saveAt = 0
   #hasSaveFailed = false
@@ -89,7 +93,7 @@ export class ReplayCheck {
     return true
   }
 
-  applied({ index, term = 0, time }: Entry): void {
+  applied({ index, term = 0, time, requests }: Entry): void {
     const { replica, life } = this.#node
     const expected = this.#expected
     if (life.hasEnded || index !== replica.machine.appliedIndex) return
@@ -100,6 +104,9 @@ export class ReplayCheck {
     if (isSameEntry && expected.hash !== hash && !this.#acceptOrStop(index)) return
     this.#expected = null
     this.#unsaved = isSameEntry && expected.hash === hash ? null : { index, term, time, hash }
+    this.#isSaveDue =
+      this.#unsaved !== null && (this.#isSaveDue || requests.length > 0 || hash !== this.#hash)
+    this.#hash = hash
   }
 
   tick(now: number): void {
@@ -109,7 +116,7 @@ export class ReplayCheck {
     }
     if (this.#heldSnapshots.length > 0 && this.pending === null)
       for (const release of this.#heldSnapshots.splice(0)) release()
-    if (this.#unsaved === null || this.#saving !== null || now < this.#saveAt) return
+    if (!this.#isSaveDue || this.#saving !== null || now < this.#saveAt) return
     this.#saveAt = now + SAVE_INTERVAL_MS
     this.#saving = this.#save().finally(() => {
       this.#saving = null
@@ -152,7 +159,7 @@ export class ReplayCheck {
     if (record === null) return
     try {
       await dataDir.disk.replace(this.#file, encode(this.#owner, record))
-      if (this.#unsaved === record) this.#unsaved = null
+      if (this.#unsaved === record) [this.#unsaved, this.#isSaveDue] = [null, false]
       this.#hasSaveFailed = false
     } catch (error) {
       if (!this.#hasSaveFailed) log.warn({ why: messageOf(error) }, `cannot write ${REPLAY_FILE}`)

@@ -34,6 +34,8 @@ export interface QuorateNodeStatus {
    * restart, wait until all members are ready before you stop the next one.
    */
   readonly ready?: boolean
+  /** An estimate of `context.time` now, in ms. Subtract it from a deadline to get the time left. */
+  readonly time?: number
   /** The version of your state machine with which the cluster executes commands. */
   readonly machineVersion?: number
   /** Problems that an operator should fix, one sentence each, such as diverged states. */

@@ -34,6 +34,20 @@ it('applies a long log in order, and lets other work run in between', () => {
 })
 
 it.each([
+  { isCustom: true, deadline: 1e9, expected: 6_000 },
+  { isCustom: true, deadline: 2_000, expected: 2_000 },
+  { isCustom: true, deadline: null, expected: null },
+  { isCustom: true, deadline: Infinity, expected: Infinity },
+  { isCustom: false, deadline: 1e9, expected: 301_000 },
+])('asks for an entry that saves the idle time: %o', ({ isCustom, deadline, expected }) => {
+  const inner = Object.assign(new Counter(), { nextDeadline: () => deadline })
+  const machine = new SessionMachine(isCustom ? isolateMachine(inner, Buffer.from) : inner)
+  machine.applyEntry({ index: 1, time: 1_000, requests: [] })
+  const queue = new MachineQueue(machine, NO_FILES, simulatedSurroundings().around, () => true)
+  expect(queue.nextDeadline()).toBe(expected)
+})
+
+it.each([
   ['one entry', [[1, 2, 3, 4, 5, 6]]],
   ['an entry each', [[1], [2], [3], [4], [5], [6]]],
 ])('runs the commands of a custom machine in slices: %s', (_, batches) => {
