@@ -68,6 +68,9 @@ export function isProblemKind(kind: string): kind is ProblemKind {
   return Object.hasOwn(PROBLEM_KINDS, kind)
 }
 
+/** The `what` of a `corrupt` without an alarm. */
+export const STATES_DIFFER = 'the members hold different data'
+
 /** How a `store-almost-full` about a defined machine begins. */
 export const LARGE_STATE = 'the state machine takes over a third of the heap'
 

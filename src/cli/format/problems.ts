@@ -5,8 +5,10 @@ import type { Problem } from '../../gen/quorate/v1/quorate.js'
 import {
   combineAlike,
   mergeProblems,
+  problem,
   problemsIn,
   type SharedProblem,
+  STATES_DIFFER,
 } from '../../replica/problems.js'
 import {
   type EndpointStatus,
@@ -36,9 +38,7 @@ export function crossNodeProblemsOf(
   if (!('status' in one)) return []
   const name = new MemberNames(seen).of(one.status.name)
   return all
-    .filter(
-      ({ kind, member }) => kind === TWO_CLUSTERS || (kind === OTHER_HISTORY && member === name),
-    )
+    .filter(({ member }) => member === '' || member === name)
     .filter(({ seenBy }) => seenBy.length === 0)
     .map(({ seenBy: _, ...problem }) => problem)
 }
@@ -51,7 +51,38 @@ export function collectProblems(seen: readonly StatusResult[]): SharedProblem[] 
       problems: problemsOf(one),
     })),
   )
-  return [...twoClusters(seen), ...reported]
+  const isReported = reported.some(({ kind }) => kind === 'corrupt')
+  return [...twoClusters(seen), ...(isReported ? [] : differentStates(seen)), ...reported]
+}
+
+/** Detects different hashes at one index, which the nodes find only at their next comparison. */
+function differentStates(seen: readonly StatusResult[]): SharedProblem[] {
+  const all = successfulStatuses(seen).filter(
+    ({ status }) => status.formed && status.stateHash !== '',
+  )
+  const names = new MemberNames(seen)
+  for (const one of all) {
+    const { appliedIndex, version, stateHash } = one.status
+    // Another release may hash the same state differently.
+    const comparable = all.filter(
+      (other) =>
+        other.status.appliedIndex === appliedIndex &&
+        other.status.version === version &&
+        isSameCluster(one, other),
+    )
+    if (comparable.every(({ status }) => status.stateHash === stateHash)) continue
+    const groups = new Map<string, string[]>()
+    for (const { status } of comparable)
+      groups.set(status.stateHash, [...(groups.get(status.stateHash) ?? []), names.of(status.name)])
+    const sides = [...groups.values()].map((group) => group.join(' and '))
+    const found = problem('corrupt', {
+      what: STATES_DIFFER,
+      cause: `at index ${appliedIndex}, the state hash of ${sides.join(' differs from that of ')}`,
+      next: 'keep all data directories, and save a backup from each member. With a custom state machine, first suspect its code and the last deploy',
+    })
+    return [{ ...found, seenBy: [] }]
+  }
+  return []
 }
 
 /** Detects endpoints of different clusters. Each may be healthy, and cannot notice the other. */

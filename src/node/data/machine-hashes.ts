@@ -15,6 +15,8 @@ import type { SessionMachine } from '../../machine/machine.js'
 
 /** The number of entries whose results are hashed together. It must be equal on all members. */
 const SPAN_ENTRIES = 1_024
+/** The least number of entries between two state hashes, if `hash()` takes constant time. */
+const FREE_STRIDE = 64
 /** For each kind of hash, the history keeps between this many and twice as many. */
 const KEPT = 256
 /** The pause between periodic calls of `hash()` is at least this many times a call's duration. */
@@ -41,13 +43,16 @@ export class MachineHashes {
    * The number of entries between two state hashes. It changes only by factors of two, so that slow
    * and fast members still hash some of the same indices.
    */
-  #stride = SPAN_ENTRIES
+  #stride: number
+  readonly #strideMin: number
   #strideBeganAt: number
   #slowMs = 0
   #hashesState = true
 
   /** `now` returns the monotonic time in ms. */
-  constructor(machine: Hashed, log: Log, now: () => number) {
+  constructor(machine: Hashed, log: Log, now: () => number, isHashFree = false) {
+    this.#strideMin = isHashFree ? FREE_STRIDE : SPAN_ENTRIES
+    this.#stride = this.#strideMin
     this.#machine = machine
     this.#log = log
     this.#now = now
@@ -69,7 +74,7 @@ export class MachineHashes {
     const restedMs = this.#now() - this.#strideBeganAt
     const neededMs = REST_FACTOR * this.#hashState()
     if (restedMs < neededMs) this.#stride *= 2
-    else if (restedMs > 4 * neededMs) this.#stride = Math.max(SPAN_ENTRIES, this.#stride / 2)
+    else if (restedMs > 4 * neededMs) this.#stride = Math.max(this.#strideMin, this.#stride / 2)
     this.#strideBeganAt = this.#now()
   }
 

@@ -36,6 +36,8 @@ import { MachineHashes } from './machine-hashes.js'
 const TIMEOUT_MS = 5_000
 /** The shorter check interval while states differ, so that a repair is noticed soon. */
 const AGAIN_MS = 10_000
+/** The check interval of a defined machine, whose hash is free, while it applies entries. */
+const DEFINED_MS = 3_000
 const NONCE_BYTES = 16
 const PURPOSE = 'quorate: hashes of the state'
 /** The member id in a CORRUPT alarm if the faulty member is unknown. */
@@ -55,14 +57,16 @@ export class StateChecks {
   /** When the last check began. Initially -Infinity, so a check runs once this node serves. */
   #checkedAt: number = Number.NEGATIVE_INFINITY
   #isChecking = false
+  /** The last index at which all members that responded had a state hash to compare. */
+  #comparedIndex = 0
 
   constructor(node: Node) {
     this.#node = node
     this.#everyMs = node.config.stateCheckMs ?? STATE_CHECK_MS
-    const { kv, machine } = node.replica
+    const { kv, machine, defined } = node.replica
     this.#hashes =
       kv === null && this.#everyMs > 0
-        ? new MachineHashes(machine, node.log, node.life.clock.now)
+        ? new MachineHashes(machine, node.log, node.life.clock.now, defined !== null)
         : null
     machine.hashForSnapshot = () => this.#hashes?.current() ?? null
     this.#proof = new CallProof(node.config.peerAuth.secret, PURPOSE)
@@ -73,7 +77,12 @@ export class StateChecks {
     const node = this.#node
     const isFirst = this.#checkedAt === Number.NEGATIVE_INFINITY
     const differs = node.status.divergence !== null
-    const everyMs = differs ? Math.min(AGAIN_MS, this.#everyMs) : this.#everyMs
+    const { defined, machine } = node.replica
+    const isUncompared = defined !== null && machine.appliedIndex !== this.#comparedIndex
+    const everyMs = Math.min(
+      this.#everyMs,
+      differs ? AGAIN_MS : isUncompared ? DEFINED_MS : this.#everyMs,
+    )
     if (everyMs === 0 || now < this.#checkedAt + everyMs) return
     if (this.#isChecking || !node.status.leaderKnown) return
     if (node.status.catchingUp() !== null) return
@@ -118,6 +127,9 @@ export class StateChecks {
     )
     const known = new Map<NodeId, Hashes>([[node.name, this.hashes()]])
     for (const [id, hashes] of answers) if (hashes !== null) known.set(id, hashes)
+    const index = node.replica.appliedIndex()
+    const isCurrent = (one: StateHash): boolean => one.index === index && one.results === undefined
+    if ([...known.values()].every((hashes) => hashes.some(isCurrent))) this.#comparedIndex = index
     const members = node.members.list.map(({ id }) => id)
     const found = findDivergence(known, members.length)
     const before = node.status.divergence

@@ -44,3 +44,26 @@ it.each<[string, StatusResult[], StatusResult[] | null]>([
 ])('status does not name a member that is ahead if %s', async (_, first, second) => {
   expect(await findDivergedMembers(first, async () => second ?? first)).toEqual([])
 })
+
+const hashed = (name: string, stateHash: string, more: Partial<StatusResponse> = {}) =>
+  node(name, 8, { formed: true, appliedIndex: 8, stateHash, ...more })
+
+it.each(['raft', 'pbft'])('over %s, status reports two hashes for one index', (protocol) => {
+  const seen = ['a', 'b', 'a'].map((hash, at) => hashed(`n${at + 1}`, hash, { protocol }))
+  const cause = 'at index 8, the state hash of n1 and n3 differs from that of n2'
+  const found = collectProblems(seen)
+  expect(found).toMatchObject([{ kind: 'corrupt', severity: 'critical', cause }])
+  expect(statusJson(seen, found)).toMatchObject(seen.map(() => ({ problems: [{ cause }] })))
+})
+
+it.each<[string, Partial<StatusResponse>]>([
+  ['at another index', { appliedIndex: 7 }],
+  ['within an entry', { stateHash: '' }],
+  ['of another release', { version: '0.9.0' }],
+  ['of another cluster', { clusterId: 'b' }],
+])('status does not compare the hash of a node %s', (_, more) => {
+  const kinds = collectProblems([hashed('n1', 'a'), hashed('n2', 'b', more)]).map(
+    ({ kind }) => kind,
+  )
+  expect(kinds).not.toContain('corrupt')
+})

@@ -1,10 +1,10 @@
 /** The problems that a node reports about a defined machine. */
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { MACHINE_LOG, SILENT } from '../../../src/base/log.js'
 import { defineMachine, stateMap } from '../../../src/define/index.js'
 import { oldSpaceMax } from '../../../src/node/host/memory.js'
 import { simulate } from '../../../src/sim/simulate/simulate.js'
-import { withShop } from './shop-scene.js'
+import { RELEASES, withShop } from './shop-scene.js'
 
 it.each(['raft', 'pbft'] as const)(
   'over %s, the advice for diverged states first suspects the code',
@@ -18,6 +18,37 @@ it.each(['raft', 'pbft'] as const)(
       })
       const next = expect.stringMatching(/^first suspect the state machine's code.* Then .*n3/)
       expect(node!.status.problems.list()).toMatchObject([{ kind: 'corrupt', next }])
+    }),
+)
+
+it(
+  'Raft members compare new entries within seconds, and an idle state rarely',
+  { tags: ['slow'] },
+  () =>
+    withShop({ protocol: 'raft' }, async (scene, first, all) => {
+      await scene.stop(...all)
+      for (const member of all) member.config = { ...member.config, stateCheckMs: 60_000 }
+      let isWrong = false
+      scene.code.set(first, () => {
+        const machine = RELEASES.first.create()
+        return { ...machine, hash: () => (isWrong ? 'wrong' : machine.hash()) }
+      })
+      await scene.start(...all)
+      await scene.buy(1)
+      await scene.cluster.sleep(7_000)
+      const check = vi.spyOn(first.node!.data.checks!, 'check')
+      await scene.cluster.sleep(7_000)
+      expect(check).not.toHaveBeenCalled()
+
+      // A logged divergence would fail the simulated run.
+      const reports = all.map(({ node }) =>
+        vi.spyOn(node!.status, 'setDivergence').mockReturnValue(),
+      )
+      isWrong = true
+      await scene.buy(1)
+      await scene.cluster.sleep(4_000)
+      for (const report of reports)
+        expect(report).toHaveBeenCalledWith(expect.objectContaining({ members: ['n1'] }))
     }),
 )
 

@@ -43,7 +43,10 @@ it.each<[string, Known, string[], boolean]>([
 })
 
 /** Applies entries of 1 ms each. The state is wrong from `wrongFrom` on, and one result at `wrongAt`. */
-function member(last: number, { first = 1, hashMs = 0, wrongFrom = Infinity, wrongAt = 0 } = {}) {
+function member(
+  last: number,
+  { first = 1, hashMs = 0, wrongFrom = Infinity, wrongAt = 0, isFree = false } = {},
+) {
   let calls = 0
   const machine = {
     appliedIndex: first - 1,
@@ -53,7 +56,12 @@ function member(last: number, { first = 1, hashMs = 0, wrongFrom = Infinity, wro
       return `${this.appliedIndex} ${this.appliedIndex >= wrongFrom}`
     },
   }
-  const hashes = new MachineHashes(machine, SILENT, () => machine.appliedIndex + calls * hashMs)
+  const hashes = new MachineHashes(
+    machine,
+    SILENT,
+    () => machine.appliedIndex + calls * hashMs,
+    isFree,
+  )
   for (let index = first; index <= last; index++) {
     machine.appliedIndex = index
     hashes.applied(index, [Uint8Array.of(index, Number(index === wrongAt))])
@@ -93,4 +101,15 @@ it.each([
     checkpoints: new Map([[8, new Map(votes.map((one) => [one.sender, one]))]]),
   })
   expect(found).toEqual(expected)
+})
+
+it('busy members with a free hash compare their states long before 1,024 entries', () => {
+  const all = [200, 210, 190].map((last, at) =>
+    member(last, { isFree: true, wrongFrom: at === 2 ? 100 : Infinity }),
+  )
+  expect(findDivergence(new Map(all.map((one, i) => [`n${i + 1}`, one.all])), 3)).toEqual({
+    members: ['n3'],
+    equalAt: 64,
+    differsAt: 128,
+  })
 })
