@@ -57,7 +57,7 @@ export class StateChecks {
   /** When the last check began. Initially -Infinity, so a check runs once this node serves. */
   #checkedAt: number = Number.NEGATIVE_INFINITY
   #isChecking = false
-  /** The last index at which all members that responded had a state hash to compare. */
+  /** The last index at which this state was compared with all members that offered hashes. */
   #comparedIndex = 0
 
   constructor(node: Node) {
@@ -108,8 +108,9 @@ export class StateChecks {
    * periodic ones, by which busy members are compared.
    */
   hashes(): Hashes {
-    const { replica, status } = this.#node
-    if (status.catchingUp() !== null) return []
+    const { replica, status, data } = this.#node
+    // The replay check stops a faulty deploy at this member, which must not alarm the others.
+    if (status.catchingUp() !== null || data.replay?.isVerified === false) return []
     if (replica.kv === null) return this.#hashes?.all() ?? []
     const hash = replica.stateHash()
     const last = hash === null ? [] : [{ index: replica.appliedIndex(), hash }]
@@ -129,7 +130,8 @@ export class StateChecks {
     for (const [id, hashes] of answers) if (hashes !== null) known.set(id, hashes)
     const index = node.replica.appliedIndex()
     const isCurrent = (one: StateHash): boolean => one.index === index && one.results === undefined
-    if ([...known.values()].every((hashes) => hashes.some(isCurrent))) this.#comparedIndex = index
+    const offered = [...known].filter(([id, hashes]) => id === node.name || hashes.length > 0)
+    if (offered.every(([, hashes]) => hashes.some(isCurrent))) this.#comparedIndex = index
     const members = node.members.list.map(({ id }) => id)
     const found = findDivergence(known, members.length)
     const before = node.status.divergence
