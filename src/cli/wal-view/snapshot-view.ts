@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import type { SnapshotMeta } from '../../consensus/contract.js'
 import { protocols } from '../../consensus/protocols.js'
-import { nodeFileSystem } from '../../node/host/file-system.js'
+import { readOnlyFileSystem } from '../../node/host/file-system.js'
 import { COMMIT_FILE, SNAPSHOT_FOLDER, WAL_FOLDER } from '../../replica/storage.js'
 import type { Done, FileError } from '../../wal/file-system.js'
 import { snapshotName } from '../../wal/snapshot-file.js'
@@ -71,7 +71,7 @@ async function verifyAll(
   named: readonly SnapshotMeta[],
   intact: Set<string>,
 ): Promise<VerifiedSnapshots> {
-  const verifier = new SnapshotVerifier(nodeFileSystem, folder)
+  const verifier = new SnapshotVerifier(readOnlyFileSystem, folder)
   const seen = new Set<string>()
   const damage: VerifiedSnapshots['damage'][number][] = []
   let bytes = 0

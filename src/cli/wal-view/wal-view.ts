@@ -8,7 +8,7 @@ import type { EntryId, Protocol } from '../../consensus/contract.js'
 import { type ProtocolName, protocols } from '../../consensus/protocols.js'
 import { parseIdentity } from '../../node/directory/data-dir.js'
 import { IDENTITY_FILE } from '../../node/directory/files.js'
-import { nodeFileSystem } from '../../node/host/file-system.js'
+import { readOnlyFileSystem } from '../../node/host/file-system.js'
 import { type Inspection, inspectWal } from '../../wal/inspect.js'
 import { lostTailMessage, REPLACE_MEMBER, WalError } from '../../wal/refusal.js'
 import { CliError, EXIT, usageError } from '../errors.js'
@@ -47,7 +47,7 @@ export function inspect(dir: string): Promise<InspectedWal> {
   const mark = markBeside(dir)
   return new Promise((done, reject) => {
     inspectWal(
-      nodeFileSystem,
+      readOnlyFileSystem,
       dir,
       () => new Sha256(),
       (error, inspection) => {
@@ -76,7 +76,7 @@ function withMark(inspected: InspectedWal, mark: EntryId | null): InspectedWal {
 type Recovered = Inspection['recovered']
 
 /** Returns the last committed entry according to the file `committed` beside the WAL, or null. */
-function markBeside(dir: string): EntryId | null {
+export function markBeside(dir: string): EntryId | null {
   const file = join(dirname(dir), 'committed')
   if (basename(dir) !== 'wal' || !existsSync(file)) return null
   return decodeCommitMark(readFileSync(file), 0)

@@ -54,6 +54,26 @@ export const nodeFileSystem: FileSystem = {
   },
 }
 
+/** The file system for commands that inspect a directory. It needs no permission to write. */
+export const readOnlyFileSystem: FileSystem = {
+  list: nodeFileSystem.list,
+  open(path, _, done) {
+    openOnceFree(path, 'r', (error, fd) => {
+      if (error) done(wrap(error, 'open', path), null)
+      else done(null, fileOf(path, fd, { inlineBytes: 0, synced: () => {} }))
+    })
+  },
+  openUncached: (path, done) => openUncached(path, done, readOnlyFileSystem),
+  mkdir: (path, done) => rejectChange('mkdir', path, done),
+  rename: (from, _, done) => rejectChange('rename', from, done),
+  unlink: (path, done) => rejectChange('unlink', path, done),
+  syncDirectory: (path, done) => rejectChange('fsync', path, done),
+}
+
+function rejectChange(operation: string, path: string, done: Done<void>): void {
+  setImmediate(done, { code: 'EROFS', operation, path, message: 'it is opened read-only' }, null)
+}
+
 /** Error codes for too many open files. The operation can be repeated because nothing was lost. */
 const NO_DESCRIPTOR: ReadonlySet<unknown> = new Set(['EMFILE', 'ENFILE'])
 const OPEN_RETRY_INTERVAL_MS = 100
@@ -101,8 +121,8 @@ function opener(inlineBytes: number, synced: Synced): FileSystem['open'] {
 }
 
 /** Opens a file with O_DIRECT to bypass the page cache, or normally where that is unsupported. */
-function openUncached(path: string, done: Done<File>): void {
-  const asUsual = (): void => nodeFileSystem.open(path, 'existing', done)
+function openUncached(path: string, done: Done<File>, fallback = nodeFileSystem): void {
+  const asUsual = (): void => fallback.open(path, 'existing', done)
   if (constants.O_DIRECT === undefined) return asUsual()
   open(path, constants.O_RDONLY | constants.O_DIRECT, (unopened, fd) => {
     if (unopened) return asUsual()
