@@ -65,7 +65,8 @@ function sectionOf(command, words) {
 }
 
 function serveFlags({ options }) {
-  const own = options.filter(({ long }) => ['--check-config', '--config-file'].includes(long))
+  const names = ['--check-config', '--config-file', '--machine', '--accept-replayed-state']
+  const own = options.filter(({ long }) => names.includes(long))
   return [
     'The settings of a node have [a page of their own](flags.md). Further flags:',
     table(HEAD, own.map(rowOf)),

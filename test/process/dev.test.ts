@@ -188,3 +188,53 @@ it('`quorate dev --protocol pbft` creates keys and serves, and `bench` measures 
     await rm(dir, { recursive: true, force: true })
   }
 })
+
+it('`quorate dev --machine` runs a module, and rejects its folder for other code', {
+  tags: ['slow'],
+}, async () => {
+  const dir = await mkdtemp(join(tmpdir(), 'quorate-dev-'))
+  const [base] = await freePorts(2)
+  const flags = ['--data-dir', join(dir, 'data'), '--base-port', String(base), '--nodes', '1']
+  const call = (...words: string[]) =>
+    runHere(['machine', 'call', ...words, '--endpoints', `127.0.0.1:${base}`])
+  const example = join(import.meta.dirname, '../../examples/shop/shop.mjs')
+  const library = new URL('../../dist/modules/machine.js', import.meta.url).href
+  const changed = join(dir, 'changed.mjs')
+  const source = await readFile(example, 'utf8')
+  await writeFile(
+    changed,
+    source.replace('quorate/machine', library).replace('{ left }', '{ left: 9 }'),
+  )
+  let dev = startDev([...flags, '--machine', example])
+  try {
+    await dev.line(/machine call NAME/)
+    expect(await call('stock', 'tea', '5')).toMatchObject({ code: 0 })
+    expect(await call('left', 'tea')).toMatchObject({ code: 0, stdout: '5\n' })
+    dev.signal('SIGTERM')
+    expect(await dev.exit).toBe(0)
+
+    const replayed = await runHere([
+      'machine',
+      'replay',
+      join(dir, 'data/n1'),
+      '--machine',
+      example,
+    ])
+    expect(replayed.stdout).toMatch(/^\d+ v1 stock "tea" 5 -> ok\n$/)
+    expect(await runHere(['dev', ...flags])).toMatchObject({
+      code: 7,
+      stderr: expect.stringContaining('holds a cluster of the state machine "shop"'),
+    })
+    dev = startDev([...flags, '--machine', changed])
+    await dev.line(/gives a different state .* set --accept-replayed-state/)
+    expect(await dev.exit).toBe(7)
+    dev = startDev([...flags, '--machine', changed, '--accept-replayed-state'])
+    await dev.line(/^quorate: cluster ready/)
+    expect(await call('left', 'tea')).toMatchObject({ code: 0, stdout: '9\n' })
+    dev.signal('SIGTERM')
+    expect(await dev.exit).toBe(0)
+  } finally {
+    dev.child.kill('SIGKILL')
+    await rm(dir, { recursive: true, force: true })
+  }
+})

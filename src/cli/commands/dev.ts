@@ -1,6 +1,8 @@
 /** `dev`: runs a cluster on this machine and restarts failed nodes until it is stopped. */
 import { join, resolve } from 'node:path'
 import type { PbftTrust } from '../../client/index.js'
+import { areMachinesCompatible, machineDisplayName, STORE } from '../../machine/identity.js'
+import { readContents } from '../../node/directory/directory-contents.js'
 import { DirectoryLock, requireUnlocked } from '../../node/directory/lock.js'
 import { Child, type ChildExit } from '../dev/child.js'
 import {
@@ -18,6 +20,7 @@ import { pickPorts, requireFree } from '../dev/ports.js'
 import { newRestartState, nextRestartDelay } from '../dev/restarts.js'
 import { ClusterWatch, type LeaderInfo } from '../dev/watch.js'
 import { CliError, EXIT } from '../errors.js'
+import { machineOf } from '../machine/module.js'
 import { note, print } from '../output.js'
 import { DEFAULT_ENDPOINTS, LOCAL_NODES_MAX } from '../program/options.js'
 import { handleSignals, STOP_SIGNALS } from '../signals.js'
@@ -40,6 +43,8 @@ export async function dev(flags: DevFlags): Promise<void> {
     found,
     flags.basePort === 0 ? Array(2 * LOCAL_NODES_MAX).fill(1) : null,
   )
+  const machine = machineOf(flags)
+  requireOwnFolder(flags, found, (machine?.identity ?? STORE).name)
   const picked = flags.basePort === 0 ? await pickPorts(2 * first.nodes.length) : null
   const planned = planCluster(flags, found, picked)
   await requireFree(planned)
@@ -55,13 +60,35 @@ export async function dev(flags: DevFlags): Promise<void> {
     process.stderr.write(
       `quorate: ${cluster.nodes.length} nodes survive no more failures than ${cluster.nodes.length - 1}: prefer an odd number\n`,
     )
-  await new DevCluster(dir, cluster, flags.restart).run()
+  await new DevCluster(dir, cluster, flags).run()
+}
+
+/** Rejects the folder of another state machine, before its cluster.json is rewritten. */
+function requireOwnFolder({ dataDir }: DevFlags, found: Cluster | null, own: string): void {
+  for (const node of found?.nodes ?? []) {
+    const name = readContents(join(dataDir, node.name)).identity?.machine?.name ?? own
+    if (areMachinesCompatible(name, own)) continue
+    const fix = name === STORE.name ? 'omit --machine' : 'name its module with --machine'
+    throw new CliError(
+      EXIT.dataRefused,
+      `${dataDir} holds a cluster of ${machineDisplayName(name)}, not of ${machineDisplayName(own)}: ${fix}, or use another folder with --data-dir`,
+    )
+  }
+}
+
+function machineArgumentsOf({ machine, acceptReplayedState }: DevFlags): string[] {
+  if (machine === undefined) return []
+  return [
+    '--machine',
+    resolve(machine),
+    ...(acceptReplayedState ? ['--accept-replayed-state'] : []),
+  ]
 }
 
 class DevCluster {
   readonly #dir: string
   readonly #cluster: Cluster
-  readonly #restart: boolean
+  readonly #flags: DevFlags
   readonly #children: Child[] = []
   readonly #timers = new Set<NodeJS.Timeout>()
   #watch: ClusterWatch | null = null
@@ -70,10 +97,10 @@ class DevCluster {
   #failure: CliError | null = null
   #finish: () => void = () => {}
 
-  constructor(dir: string, cluster: Cluster, restart: boolean) {
+  constructor(dir: string, cluster: Cluster, flags: DevFlags) {
     this.#dir = dir
     this.#cluster = cluster
-    this.#restart = restart
+    this.#flags = flags
   }
 
   async run(): Promise<void> {
@@ -100,6 +127,7 @@ class DevCluster {
       dir: this.#dir,
       cluster: this.#cluster,
       member,
+      machineArguments: machineArgumentsOf(this.#flags),
       onDeath: (death) => {
         if (this.#stopping) this.#finishIfDown()
         else
@@ -118,7 +146,7 @@ class DevCluster {
     const how = death.signal ?? `exit code ${death.code}`
     const log = `${this.#dir}/${name}/quorate.log`
     const lasting = death.code !== null && PERMANENT_EXIT_CODES.includes(death.code)
-    if (lasting || !this.#restart) {
+    if (lasting || !this.#flags.restart) {
       const last = child.lastLines(1)[0]?.replace(/^quorate: /, '') ?? 'see its log'
       const why = lasting ? `: ${last}` : ''
       print(`quorate: ${name} ended (${how})${why}; it is not restarted; log: ${log}`)
@@ -162,7 +190,9 @@ class DevCluster {
     print(`  playground: http://${this.#children[0]?.endpoint}/playground/`)
     print(`  data in ${this.#dir}`)
     print(`  try, in a second terminal:`)
-    for (const line of suggestions(this.#dir, this.#cluster)) print(`    ${line}`)
+    const isStore = this.#flags.machine === undefined
+    for (const line of suggestions(this.#dir, this.#cluster, isStore)) print(`    ${line}`)
+    if (!isStore) return
     const leading = this.#children.find(({ member }) => member.name === leader) ?? this.#children[0]
     print('  or with any gRPC client:')
     print(
@@ -233,7 +263,7 @@ const PERMANENT_EXIT_CODES: readonly number[] = [
   EXIT.disk,
 ]
 
-function suggestions(dir: string, cluster: Cluster): string[] {
+function suggestions(dir: string, cluster: Cluster, isStore: boolean): string[] {
   const endpoints = cluster.nodes.map(endpointOf).join(',')
   const flag = endpoints === DEFAULT_ENDPOINTS ? '' : ` --endpoints ${endpoints}`
   // Suggest `npx` under npm, because `quorate` is not on the PATH in a clone.
@@ -242,11 +272,8 @@ function suggestions(dir: string, cluster: Cluster): string[] {
   const isPbft = cluster.protocol === 'pbft'
   // With PBFT, pass the cluster file, which has the replicas' addresses as well as their keys.
   const at = isPbft ? ` --cluster-file ${quoted(join(dir, CLUSTER_FILE))}` : flag
-  const lines = [
-    `${command} put hello world${at}`,
-    `${command} get hello${at}`,
-    `${command} status${at}`,
-  ]
+  const calls = isStore ? ['put hello world', 'get hello'] : ['machine call NAME ARG...']
+  const lines = [...calls, 'status'].map((words) => `${command} ${words}${at}`)
   if (others.length > 0)
     lines.push(`${command} partition ${first} ${others.join(',')}${at}`, `${command} heal${at}`)
   if (isPbft) lines.push(`${command} fault byzantine ${others.at(-1)} equivocate${at}`)

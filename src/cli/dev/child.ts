@@ -17,6 +17,8 @@ export interface ChildOptions {
   readonly dir: string
   readonly cluster: Cluster
   readonly member: DevNode
+  /** The flags of `serve` that select a custom state machine. Default: none. */
+  readonly machineArguments?: readonly string[]
   readonly onDeath: (death: ChildExit) => void
 }
 
@@ -98,7 +100,8 @@ export class Child {
   }
 }
 
-function serveArguments({ dir, cluster, member }: ChildOptions): string[] {
+function serveArguments(options: ChildOptions): string[] {
+  const { dir, cluster, member, machineArguments = [] } = options
   const members = cluster.nodes.map((one) => `${one.name}=http://${HOST}:${one.peerPort}`)
   return [
     'serve',
@@ -114,6 +117,7 @@ function serveArguments({ dir, cluster, member }: ChildOptions): string[] {
       : ['--cluster-secret-file', secretFileOf(dir)]),
     ...['--dashboard', 'write'],
     '--enable-fault-injection',
+    ...machineArguments,
   ]
 }
 

@@ -59,6 +59,8 @@ export interface DevFlags {
   readonly basePort?: number
   readonly dataDir: string
   readonly restart: boolean
+  readonly machine?: string
+  readonly acceptReplayedState?: boolean
 }
 
 export function readCluster(dir: string): Cluster | null {

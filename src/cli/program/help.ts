@@ -4,7 +4,17 @@ import { type Command, Help, Option } from 'commander'
 /** The commands by task, in display order, with the most common tasks first. */
 const TASKS: Readonly<Record<string, readonly string[]>> = {
   'Get started': ['dev', 'put', 'get', 'status'],
-  'Work with data': ['del', 'watch', 'txn', 'tables', 'lease', 'lock', 'elect', 'submit'],
+  'Work with data': [
+    'del',
+    'watch',
+    'txn',
+    'tables',
+    'lease',
+    'lock',
+    'elect',
+    'machine',
+    'submit',
+  ],
   'Deploy a cluster': ['serve', 'init', 'pki', 'keygen', 'cluster-file', 'gateway'],
   'Back up and maintain': ['snapshot', 'upgrade', 'compaction', 'defrag', 'alarm'],
   'Manage members': ['member', 'scale', 'transfer-leader', 'move-leader', 'relocate'],

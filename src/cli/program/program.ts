@@ -9,6 +9,7 @@ import { addGateway } from './gateway.js'
 import { addHelp } from './help.js'
 import { addKeyValue } from './key-value.js'
 import { addKeys } from './keys.js'
+import { addMachine, machineOptions } from './machine.js'
 import { env, LOCAL_NODES_MAX, number, type SetExitCode } from './options.js'
 import { addTables } from './tables.js'
 import { addTools } from './tools.js'
@@ -32,6 +33,7 @@ const GROUPS: readonly Group[] = [
       ...['defrag', 'alarm', 'snapshot'],
     ],
   },
+  { add: addMachine, names: ['machine'] },
   { add: addTables, names: ['tables'] },
   { add: addUsers, names: ['auth', 'user', 'role'] },
   {
@@ -88,7 +90,7 @@ function harden(command: Command): Command {
 
 function addServe(program: Command, _: SetExitCode, args: readonly string[]): void {
   const serve = program.command('serve').description('run a node')
-  addServeOptions(serve, args).action(
+  machineOptions(addServeOptions(serve, args)).action(
     async (options: Record<string, unknown>, command: Command) => {
       const { serve } = await import('../commands/serve.js')
       await serve(options, (name: string) => command.getOptionValueSource(name) ?? 'default')
@@ -97,8 +99,7 @@ function addServe(program: Command, _: SetExitCode, args: readonly string[]): vo
 }
 
 function addDev(program: Command): void {
-  program
-    .command('dev')
+  machineOptions(program.command('dev'))
     .description('run a local development cluster')
     .option('--nodes <n>', 'number of nodes', number('--nodes', 1, LOCAL_NODES_MAX))
     .option('--protocol <name>', 'raft or pbft')

@@ -11,7 +11,7 @@ import type { Entry } from '../../consensus/contract.js'
 import type { Index } from '../../consensus/ids.js'
 import type { DefinedParts } from '../../machine/defined.js'
 import { dataRefused } from '../../replica/errors.js'
-import { clusterOf } from '../directory/data-dir.js'
+import { clusterOf, type DataDirIdentity } from '../directory/data-dir.js'
 import { REPLAY_FILE } from '../directory/files.js'
 import { readIfExists } from '../host/small-file.js'
 import type { Node } from '../node.js'
@@ -21,7 +21,7 @@ const SAVE_INTERVAL_MS = 1_000
 const POLL_INTERVAL_MS = 10
 
 /** The hash of the state after an entry. The term and time distinguish entries of one index. */
-interface StateRecord {
+export interface StateRecord {
   readonly index: Index
   readonly term: number
   readonly time: number
@@ -52,7 +52,7 @@ export class ReplayCheck {
     this.#node = node
     this.#machine = machine
     this.#file = dataDir.file(REPLAY_FILE)
-    this.#owner = `${FORMAT} ${clusterOf(dataDir.identity)} ${dataDir.identity.uid}`
+    this.#owner = ownerOf(dataDir.identity)
     this.#expected = decode(this.#owner, readIfExists(this.#file, dataDir.disk) ?? '')
     machine.replayedThrough = this.#expected?.index ?? 0
     life.atEnd('files', async () => {
@@ -141,6 +141,7 @@ export class ReplayCheck {
       life.fail(
         dataRefused(
           `${what}: a command, its schema or advance has changed, or is not deterministic. Nothing is lost. ` +
+            '`quorate machine replay --against` finds the command. ' +
             'Keep the old behaviour while context.version is below a new version, or set acceptReplayedState to accept the new state (docs/library/define-machine.md#the-replay-check)',
         ),
       )
@@ -166,6 +167,15 @@ export class ReplayCheck {
       this.#hasSaveFailed = true
     }
   }
+}
+
+function ownerOf(identity: DataDirIdentity): string {
+  return `${FORMAT} ${clusterOf(identity)} ${identity.uid}`
+}
+
+/** Parses the record of a data directory. Returns null if it is missing or invalid. */
+export function recordedState(identity: DataDirIdentity, text: string): StateRecord | null {
+  return decode(ownerOf(identity), text)
 }
 
 function encode(owner: string, { index, term, time, hash }: StateRecord): string {
