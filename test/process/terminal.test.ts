@@ -11,7 +11,8 @@ import { freePorts } from '../support/ports.js'
 import { MAIN } from '../unit/cli/run.js'
 
 const README = readFileSync(join(import.meta.dirname, '../../README.md'), 'utf8')
-const COMMANDS = README.match(/(?<=^ {4}npx quorate ).*?(?= *(#|$))/gm) ?? []
+/** The commands for the store. dev.test.ts runs those for the example of a state machine. */
+const COMMANDS = README.match(/(?<=^ {4}npx quorate )(?!.*machine).*?(?= *(#|$))/gm) ?? []
 const PBFT_COMMANDS = README.match(/(?<=`npx quorate )[^`]+/g) ?? []
 
 const CTRL_C = '\u0003'
