@@ -4,7 +4,7 @@ import type { Request } from '../consensus/contract.js'
 import type { NodeId } from '../consensus/ids.js'
 import { Consistency } from '../gen/quorate/v1/quorate.js'
 import { Code, RpcError } from '../rpc/status.js'
-import type { CallObserver } from '../rpc/types.js'
+import type { CallObserver, Channel } from '../rpc/types.js'
 import type { Channels } from './channels.js'
 import { keyValueFlagOf } from './key-value-mark.js'
 import { QUERY, SUBMIT_COMMAND } from './methods.js'
@@ -33,15 +33,11 @@ export class Attempts {
     // A command with gRPC metadata needs its own call, because a stream's metadata is fixed.
     if (this.#transport === 'stream' && options.metadata === undefined) {
       const channel = this.channels.to(to)
-      let stream = this.#streams.get(to)
-      if (stream === undefined) {
-        stream = new CommandStream(channel)
-        this.#streams.set(to, stream)
-      }
+      const stream = this.#streams.get(to) ?? this.#newStream(to, channel)
       const sentAt = this.channels.outages.requested(channel)
       const onVerdict: Settle = (verdict) => {
         if (verdict.type === 'Answer') this.channels.outages.served(channel, sentAt)
-        if (this.channels.outages.note(channel, verdict)) this.#closeStream(to)
+        this.channels.outages.note(channel, verdict)
         settle(verdict)
       }
       stream.send(request, options.timeoutMs, onVerdict, options.observer)
@@ -80,13 +76,9 @@ export class Attempts {
 
   /** Closes the node's stream and channel. The outcome of its pending attempts is unknown. */
   forget(node: NodeId): void {
-    this.#closeStream(node)
+    this.#streams.get(node)?.close()
+    this.#streams.delete(node)
     this.channels.forget(node)
-  }
-
-  /** Called when an attempt has had no response in time. */
-  timedOut(node: NodeId): void {
-    if (this.channels.timedOut(node)) this.#closeStream(node)
   }
 
   close(): void {
@@ -94,13 +86,16 @@ export class Attempts {
     this.#streams.clear()
   }
 
-  /**
-   * Closes the node's stream, which would otherwise stay on the old connection after a redial. The
-   * commands that were pending on it are retried.
-   */
-  #closeStream(node: NodeId): void {
-    this.#streams.get(node)?.close()
-    this.#streams.delete(node)
+  /** Creates the node's stream. After a redial, later commands get one on the new connection. */
+  #newStream(node: NodeId, channel: Channel): CommandStream {
+    const stream = new CommandStream(channel)
+    this.#streams.set(node, stream)
+    const stopListening = this.channels.outages.onRedial(channel, () => {
+      stopListening()
+      this.#streams.delete(node)
+      stream.retire()
+    })
+    return stream
   }
 }
 

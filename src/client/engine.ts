@@ -220,7 +220,7 @@ export class Engine {
     }
     const isQuery = effect.type === 'SendQuery'
     const overdue = call?.open.at(-1)?.observer.endpoint
-    if (overdue !== undefined) this.#attempts.timedOut(overdue)
+    if (overdue !== undefined) channels.timedOut(overdue)
     if (call !== undefined && isQuery && this.#waitsForOpen(call, to, effect.attempt)) return
     const timeoutMs = Math.max(1, Math.min(Math.ceil(effect.deadline - now()), TIMER_MS_MAX))
     const isForwarded = !isQuery && this.#core.now < (this.#forwardUntil.get(to) ?? 0)

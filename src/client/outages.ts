@@ -40,17 +40,18 @@ class Outage {
   slowMs = 0
   /** When the next probe is due. Null unless the endpoint is tried last. */
   probeAt: number | null = null
+  readonly onRedial = new Set<() => void>()
 }
 
 export class Outages {
   readonly #outages = new WeakMap<Channel, Outage>()
 
-  /** Records the result of a failed call or stream. Returns whether the endpoint is redialled. */
-  note(channel: Channel, verdict: Verdict): boolean {
+  /** Records the result of a failed call or stream, and redials in an outage. */
+  note(channel: Channel, verdict: Verdict): void {
     const hasNoLeader = isLeaderless(verdict)
     const isUnavailable = verdict.type === 'Indeterminate' && verdict.code === Code.UNAVAILABLE
     // Only an open connection needs a redial. A lost connection is replaced anyway.
-    if (!(hasNoLeader || isUnavailable) || channel.state !== 'ready') return false
+    if (!(hasNoLeader || isUnavailable) || channel.state !== 'ready') return
     const [outage, now] = [this.#outageOf(channel), performance.now()]
     if (now - outage.failedAt > OUTAGE_GAP_MS) outage.since = now
     outage.failedAt = now
@@ -59,7 +60,7 @@ export class Outages {
     // of a write unknown, whereas "no leader" only costs a retry.
     if (isLasting || isUnavailable) outage.probeAt = now + PROBE_INTERVAL_MS
     const intervalMs = Math.min(outage.redialledAt - outage.since, REDIAL_MS_MAX)
-    return isLasting && now - outage.redialledAt >= intervalMs && this.redial(channel)
+    if (isLasting && now - outage.redialledAt >= intervalMs) this.redial(channel)
   }
 
   /** Replaces the connection. Returns false if there is none, or it was replaced a moment ago. */
@@ -69,7 +70,15 @@ export class Outages {
     if (now - outage.redialledAt < REDIAL_MS_MIN) return false
     outage.redialledAt = now
     channel.redial()
+    for (const listener of [...outage.onRedial]) listener()
     return true
+  }
+
+  /** Calls `listener` after each redial of the channel, until the returned function is called. */
+  onRedial(channel: Channel, listener: () => void): () => void {
+    const { onRedial } = this.#outageOf(channel)
+    onRedial.add(listener)
+    return () => onRedial.delete(listener)
   }
 
   /** Records that a request which needs the leader is sent now. Returns the time. */
@@ -93,21 +102,20 @@ export class Outages {
 
   /**
    * Handles a timeout. Replaces the connection if it receives no byte, or no response that needs the
-   * leader. Returns whether it did. Received bytes alone prove no service:
+   * leader. Received bytes alone prove no service:
    * 1. A member hears the leader, but cannot send to it. The balancer drops that member.
    * 2. The member still delivers watch events, and responds to pings and serializable reads.
    * 3. Every write on the connection times out.
    */
-  redialIfQuiet(channel: Channel): boolean {
+  redialIfQuiet(channel: Channel): void {
     const [outage, now] = [this.#outageOf(channel), performance.now()]
     const { unservedSince, redialledAt, pausedUntil } = outage
-    if (unservedSince !== null && now - unservedSince < outage.slowMs) return false
-    if (now - (channel.heardAt ?? now) >= REDIAL_MS_MIN) return this.redial(channel)
+    if (unservedSince !== null && now - unservedSince < outage.slowMs) return
+    if (now - (channel.heardAt ?? now) >= REDIAL_MS_MIN) return void this.redial(channel)
     const unservedMs = now - Math.max(unservedSince ?? now, redialledAt)
-    if (unservedMs < UNSERVED_MS || now < pausedUntil || !this.redial(channel)) return false
+    if (unservedMs < UNSERVED_MS || now < pausedUntil || !this.redial(channel)) return
     const { first, later } = UNSERVED_PAUSE_MS
     outage.pausedUntil = now + (now - pausedUntil > later ? first : later)
-    return true
   }
 
   /** Whether the endpoint is tried last. This lasts until it responds to a probe. */

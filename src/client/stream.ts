@@ -15,13 +15,21 @@ import type { CallObserver, Channel, ClientStream } from '../rpc/types.js'
 import { keyValueFlagOf } from './key-value-mark.js'
 import { SUBMIT_COMMANDS } from './methods.js'
 import { now } from './runner.js'
+import { StreamActivity } from './stream-activity.js'
 import { type Verdict, verdictOfError, verdictOfResult } from './verdict.js'
 
 type Settle = (verdict: Verdict) => void
 
+interface Pending {
+  readonly settle: Settle
+  readonly observer: CallObserver | undefined
+}
+
 /** Limits of one stream message. A node accepts up to 2 MiB, and one command may have 1.5 MiB. */
 const MESSAGE_COMMANDS_MAX = 256
 const MESSAGE_BYTES_MAX = 256 * 1024
+/** The interval at which the pending commands are notified that a long response is arriving. */
+const PROGRESS_INTERVAL_MS = 100
 
 type SubmitStream = ClientStream<SubmitCommandsResponse, SubmitCommandsRequest>
 
@@ -33,12 +41,15 @@ export class CommandStream {
   readonly #channel: Channel
   #stream: SubmitStream | null = null
   /** Pending commands by session, then seq. Bounded by the client's `inflightMax`. */
-  readonly #waiting = new Map<number, Map<number, Settle>>()
+  readonly #waiting = new Map<number, Map<number, Pending>>()
   #outgoing: Queued[] = []
   #flushing = false
   #held = false
   /** Whether the node has sent any response on this stream. */
   #heard = false
+  readonly #activity = new StreamActivity()
+  /** When the incomplete response is next reported as progress. Null between two responses. */
+  #progressAt: number | null = null
 
   constructor(channel: Channel) {
     this.#channel = channel
@@ -52,9 +63,9 @@ export class CommandStream {
       this.#waiting.set(session, ofSession)
     }
     const earlier = ofSession.get(seq)
-    ofSession.set(seq, settle)
+    ofSession.set(seq, { settle, observer })
     // If this is a resend, end the earlier attempt. Only the newest one gets the result.
-    earlier?.({ type: 'Indeterminate', reason: 'sent again', code: null })
+    earlier?.settle({ type: 'Indeterminate', reason: 'sent again', code: null })
     this.#outgoing.push({
       session,
       seq,
@@ -79,10 +90,15 @@ export class CommandStream {
     this.#stream?.cancel()
   }
 
+  /** Closes the stream once it transfers nothing. Its pending commands are then retried. */
+  retire(): void {
+    this.#activity.whenQuiet(() => this.close())
+  }
+
   /** Removes a cancelled command from the send queue, if the stream is congested. */
   #withdraw({ session, seq }: Request, settle: Settle): void {
     const ofSession = this.#waiting.get(session)
-    if (!this.#held || ofSession?.get(seq) !== settle) return
+    if (!this.#held || ofSession?.get(seq)?.settle !== settle) return
     this.#outgoing = this.#outgoing.filter((one) => one.seq !== seq || one.session !== session)
     ofSession.delete(seq)
     if (ofSession.size === 0) this.#waiting.delete(session)
@@ -101,13 +117,20 @@ export class CommandStream {
   }
 
   #open(): SubmitStream {
-    const stream = this.#channel.stream(SUBMIT_COMMANDS)
+    const observer = {
+      began: () => {},
+      received: () => this.#onBytes(),
+      uploaded: () => this.#activity.note(),
+    }
+    const stream = this.#channel.stream(SUBMIT_COMMANDS, { observer })
     this.#heard = false
+    this.#progressAt = null
     stream.onMessage((message) => {
       this.#heard = true
+      this.#progressAt = null
       for (const result of message.results) {
         const ofSession = this.#waiting.get(result.session)
-        const settle = ofSession?.get(result.seq)
+        const settle = ofSession?.get(result.seq)?.settle
         if (settle === undefined) continue
         ofSession?.delete(result.seq)
         if (ofSession?.size === 0) this.#waiting.delete(result.session)
@@ -125,6 +148,20 @@ export class CommandStream {
     return stream
   }
 
+  /**
+   * Reports a long response as progress of all pending commands, whose results are in it or behind
+   * it. Short responses do not count: results of later commands must not delay a lost one's retry.
+   */
+  #onBytes(): void {
+    this.#activity.note()
+    const at = now()
+    this.#progressAt ??= at + PROGRESS_INTERVAL_MS
+    if (at < this.#progressAt) return
+    this.#progressAt = at + PROGRESS_INTERVAL_MS
+    for (const ofSession of this.#waiting.values())
+      for (const { observer } of ofSession.values()) observer?.received()
+  }
+
   #onClosed(error: RpcError | null): void {
     this.#stream = null
     this.#held = false
@@ -135,18 +172,18 @@ export class CommandStream {
     const lost = verdictOfClosed(error, this.#heard)
     for (const { session, seq } of unsent)
       settleOf(waiting, session, seq)?.({ type: 'Unreachable', reason: 'the stream closed' })
-    for (const [, ofSession] of waiting) for (const settle of ofSession.values()) settle(lost)
+    for (const [, ofSession] of waiting) for (const { settle } of ofSession.values()) settle(lost)
   }
 }
 
 function settleOf(
-  waiting: readonly (readonly [number, Map<number, Settle>])[],
+  waiting: readonly (readonly [number, Map<number, Pending>])[],
   session: number,
   seq: number,
 ): Settle | undefined {
   for (const [id, ofSession] of waiting) {
     if (id !== session) continue
-    const settle = ofSession.get(seq)
+    const settle = ofSession.get(seq)?.settle
     ofSession.delete(seq)
     return settle
   }

@@ -109,8 +109,8 @@ export const BUGS: Bugs = {
   },
   'client-stays-on-isolated-member': {
     file: 'client/outages.ts',
-    find: 'return isLasting && now - outage.redialledAt >= intervalMs && this.redial(channel)',
-    replace: 'return intervalMs < 0 && false',
+    find: 'if (isLasting && now - outage.redialledAt >= intervalMs) this.redial(channel)',
+    replace: 'void intervalMs',
     why: 'Behind one address, a client stays on a member that is cut off (happened in 0.7.0).',
     caughtBy: {
       test: {

@@ -13,6 +13,7 @@ import type { Channel, ClientStream } from '../../rpc/types.js'
 import type { ClientError } from '../errors.js'
 import { UNRESPONSIVE_REASON } from '../liveness.js'
 import { isLeaderless } from '../outages.js'
+import { StreamActivity } from '../stream-activity.js'
 import { verdictOfError } from '../verdict.js'
 import type { Calls } from './calls.js'
 import { WATCH } from './methods.js'
@@ -112,6 +113,8 @@ export class WatchStream {
   readonly #byId = new Map<number, Entry>()
   readonly #heartbeat: NodeJS.Timeout | undefined
   readonly #stopObserving: () => void
+  readonly #stopListening: () => void
+  readonly #activity = new StreamActivity()
   /** Stops the failure detector's wait for a confirmation. Null if none is pending. */
   #stopWaiting: (() => void) | null = null
   /** The timeout for the server's first confirmation. Null once that has arrived. */
@@ -145,8 +148,10 @@ export class WatchStream {
     this.token = calls.token
     const received = (): void => {
       this.#heartbeats = 0
+      this.#activity.stop()
     }
-    const options = { observer: { began: () => {}, received }, isBackground: first.isBackground }
+    const observer = { began: () => {}, received, uploaded: () => this.#activity.note() }
+    const options = { observer, isBackground: first.isBackground }
     const { channel, stream } = calls.streamAt(endpoint, WATCH, this.#createOf(first), options)
     first.stream = this
     this.endpoint = endpoint
@@ -158,6 +163,7 @@ export class WatchStream {
     }, calls.settings.requestTimeoutMs).unref()
     this.#stopObserving = this.#observe('stream')
     this.#stopWaiting = this.#observe('call')
+    this.#stopListening = calls.channels.outages.onRedial(channel, () => this.#onRedial())
     // An in-process channel cannot be cut, so it needs no heartbeat.
     if (channel.heardAt !== undefined)
       this.#heartbeat = setInterval(() => this.#beat(), HEARTBEAT_MS).unref()
@@ -255,7 +261,23 @@ export class WatchStream {
     const isIdentified = this.#ordersProgress !== null
     const isProgressEnough = isIdentified && this.#awaitedProgress === null
     if (isIdentified) this.#requestProgress()
-    if (isProgressEnough || this.#unconfirmed.length > 0) return
+    if (!isProgressEnough) this.#requestRejection()
+  }
+
+  /**
+   * Moves the watches to the new connection, unless the old one responds to a heartbeat. A needless
+   * move would repeat a transfer, and could end an idle watch as compacted.
+   */
+  #onRedial(): void {
+    this.#requestRejection()
+    if (this.#activity.isAwaited) return
+    this.#activity.note()
+    this.#activity.whenQuiet(() => this.abort('no response on a replaced connection'))
+  }
+
+  /** Sends a create request that the server rejects, unless a confirmation is due anyway. */
+  #requestRejection(): void {
+    if (this.#unconfirmed.length > 0) return
     const identifies = this.#ordersProgress === null && this.#confirmsInOrder === true
     this.#unconfirmed.push({ watch: null, id: null, progressRequests: 0 })
     const value = identifies ? IDENTIFY : EMPTY_RANGE
@@ -339,6 +361,7 @@ export class WatchStream {
 
   #onEnd(status: RpcError | null): void {
     if (this.#isClosed) return
+    this.#stopListening()
     const error = status ?? new RpcError(Code.UNAVAILABLE, 'the server ended the stream')
     const { outages } = this.#calls.channels
     const verdict = verdictOfError(error)
@@ -356,6 +379,8 @@ export class WatchStream {
     clearTimeout(this.#firstResponse ?? undefined)
     this.#stopWaiting?.()
     this.#stopObserving()
+    this.#stopListening()
+    this.#activity.stop()
     this.#stream.cancel()
     const watches = [...this.#watches.keys()]
     this.#watches.clear()

@@ -149,6 +149,20 @@ describe('the heartbeat', () => {
     expect(reasons).toEqual([expect.stringContaining('heartbeat')])
   })
 
+  it.each([
+    ['moves the watches after a redial, if the old connection is silent', false, 2],
+    ['keeps them on an old connection that responds', true, 1],
+  ])('%s', async (_, responds, opened) => {
+    const { client, server, streams, last } = scripted()
+    client.watch('a')
+    last().confirm(1)
+    server.respond = () => Promise.reject(new RpcError(Code.UNAVAILABLE, 'HTTP 502'))
+    for (; server.redials === 0; await elapse(100)) await client.put('a', '').catch(() => {})
+    if (responds) last().confirm(1)
+    await elapse(2_000)
+    expect(streams).toHaveLength(opened)
+  })
+
   it.each(['quorate', 'etcd'] as const)('keeps a stream to %s without progress', async (kind) => {
     const { client, streams, last } = scripted()
     client.watch('a', { startRevision: 2 })

@@ -1,6 +1,6 @@
 /** Clients behind one address, and on slow uplinks, in simulated time. */
 import { describe, expect, it } from 'vitest'
-import { Client, EtcdClient } from '../../../src/client/index.js'
+import { Client, EtcdClient, op } from '../../../src/client/index.js'
 import type { Member } from '../../../src/node-sim/member.js'
 import { Uplink } from '../../../src/node-sim/uplink.js'
 import { connect } from '../../../src/rpc/channel.js'
@@ -188,6 +188,18 @@ describe('at 0.5 Mbit/s', SLOW, () => {
       slowDown(scene)
       const put = client.put('key', new Uint8Array(1_400_000), { timeoutMs: 70_000 })
       expect(await timed(put)).toBeGreaterThan(20_000)
+    }))
+
+  it('a stream receives a long response once, although reads cause a redial', () =>
+    played({}, async (scene) => {
+      const endpoints = [scene.leader.endpoint]
+      const client = await scene.client({ endpoints, transport: 'stream' })
+      await client.put('large', new Uint8Array(500_000))
+      scene.cluster.network.slow.set('client', 62)
+      const request = { compare: [], success: [op.put('key', ''), op.get('large')], failure: [] }
+      const response = client.txn(request, { timeoutMs: 10_000 })
+      await sleep(500)
+      await Promise.all([client.get('key', { timeoutMs: 9_000 }), response])
     }))
 
   it('tables send a write of 300 KB once', () =>
