@@ -107,6 +107,8 @@ export class Workload {
   #busy = false
   faulty = true
   hurried = false
+  /** While true, the clients start no operations. */
+  paused = false
 
   constructor(setup: {
     readonly world: World
@@ -221,7 +223,7 @@ export class Workload {
     const think = () => {
       if (!this.#issuing) return
       // Closed loop: a client with many pending operations starts no new ones.
-      const room = UNANSWERED_MAX - client.asked.size
+      const room = this.paused ? 0 : UNANSWERED_MAX - client.asked.size
       const burst = Math.min(room, this.#world.int(1, this.#options.burstMax))
       for (let i = 0; i < burst; i++) this.#next(client)
       const pace = this.hurried ? HURRIED_FACTOR : this.#busy ? 1 : CALM_FACTOR

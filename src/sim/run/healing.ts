@@ -32,13 +32,10 @@ export interface HealingContext<M extends { readonly type: string }, R, O, C ext
 }
 
 /** In runs with membership changes, ends all faults and waits until the membership is settled. */
-export function* completeChanges<M extends { readonly type: string }, R, O, C extends Core<M, R>>({
-  operator,
-  cluster,
-  nemesis,
-  healMs,
-  checks,
-}: HealingContext<M, R, O, C>): Phases {
+export function* completeChanges<M extends { readonly type: string }, R, O, C extends Core<M, R>>(
+  run: HealingContext<M, R, O, C>,
+): Phases {
+  const { operator, cluster, nemesis, workload, healMs, checks } = run
   if (operator === null) return
   nemesis.stop()
   operator.finish()
@@ -48,9 +45,39 @@ export function* completeChanges<M extends { readonly type: string }, R, O, C ex
   do {
     for (const id of cluster.membership.voters) voted.add(id)
     const demand = 'liveness: changes of the members are completed'
-    yield until(healMs, () => operator.isSettled || hasNewVoter(), demand)
+    const isDone = () => operator.isSettled || hasNewVoter()
+    const isOutpaced = detectOutpacedLearner(run)
+    yield until(healMs, () => isDone() || isOutpaced(), demand)
+    if (isDone()) continue
+    workload.paused = true
+    yield until(healMs, isDone, `${demand} without load`)
+    workload.paused = false
   } while (!operator.isSettled)
   checks['changes-complete'] = true
+}
+
+/**
+ * Returns a function that reports whether the load outpaces a learner: after half of the time
+ * limit it still advances, but lags by more than an election timeout. The leader must not promote
+ * it. This happens because a sole voter can commit as fast as a small replication window sends.
+ */
+function detectOutpacedLearner<M extends { readonly type: string }, R, O, C extends Core<M, R>>({
+  world,
+  swarm,
+  cluster,
+  healMs,
+}: HealingContext<M, R, O, C>): () => boolean {
+  let dueAt = world.now + healMs / 2
+  let before: ReturnType<typeof cluster.progressOf> | null = null
+  return () => {
+    if (world.now < dueAt) return false
+    const members = cluster.sound.filter((id) => cluster.membership.has(id))
+    const [earlier, progress] = [before, cluster.progressOf(new Set(members))]
+    before = progress
+    dueAt = world.now + swarm.electionTicks * swarm.tickMs
+    if (earlier === null) return false
+    return progress.applied > earlier.applied && progress.applied < earlier.committed
+  }
 }
 
 /**
