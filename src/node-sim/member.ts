@@ -200,7 +200,9 @@ export class Member {
     return {
       info: (fields, message) => {
         tell(fields, message)
-        if ('detail' in fields && fields.detail === 'slow-disk') this.slowDiskTransfers++
+        const isTransfer = 'detail' in fields && fields.detail === 'slow-disk'
+        const isStepDown = 'event' in fields && fields.event === 'stepped-down-slow-disk'
+        if (isTransfer || isStepDown) this.slowDiskTransfers++
         const isNameless = 'subject' in fields && 'user' in fields && fields.user === ''
         if (isNameless && this.config.users?.rootPassword !== undefined)
           fail(new Violation('audit', `${this.label} names no user: ${JSON.stringify(fields)}`))

@@ -3,6 +3,7 @@
  * latency, but neither throughput nor the leader, and it must leave no backlog.
  */
 import { present } from '../../base/assert.js'
+import { ClientError } from '../../client/errors.js'
 import { PUT } from '../../client/etcd/methods.js'
 import { putRequest } from '../../client/kv.js'
 import { Code } from '../../rpc/status.js'
@@ -28,8 +29,15 @@ const SETTLED_MS = 6_000
 const SETTLED_VALUES = 4
 /** When the load ends, an overloaded cluster has at least this much work queued. */
 const QUEUED_MS = 2_000
+/** Responses arrive in batches of up to one admission window, and at most this far apart. */
+const BATCH_MS_MAX = 1_250
 /** A burst contains this much work, which fits into the request timeout of 5 s. */
 const BURST_MS = 3_000
+/**
+ * A PBFT client may reject the end of a burst after one late response. It trusts latencies below
+ * 2 s, and adds a quarter, so no write is rejected with more than 2.5 s of its 5 s left.
+ */
+const BURST_END = { fromMs: 2_500, shareMax: 0.2 }
 /** After the last response, a small write has its normal latency within this time. */
 const RECOVERY_MS = 1_000
 /** Memory per member. The log then has its default limits, and no snapshot competes with it. */
@@ -129,7 +137,8 @@ export class Overload {
     const [value, beganAt] = [new Uint8Array(valueBytes), world.now]
     const write = async ({ put, copies }: Writer): Promise<Write> => {
       const error = await attempt(() => put(value).then(() => null))
-      const failure = error?.code === Code.RESOURCE_EXHAUSTED ? 'rejected' : 'failed'
+      const isShed = error instanceof ClientError && error.kind === 'Overloaded'
+      const failure = isShed || error?.code === Code.RESOURCE_EXHAUSTED ? 'rejected' : 'failed'
       if (error === null) history.operations.ok++
       else world.tell(() => `a write ${failure}: ${error.message}`)
       return { outcome: error === null ? 'written' : failure, copies, endedMs: world.now - beganAt }
@@ -153,12 +162,16 @@ export class Overload {
     if (count('rejected') > 0) cluster.mark('load-shed')
     if (load === 'burst') cluster.mark('burst-queued')
     if (this.#valueMs > cluster.plan.timing.electionTimeoutMs) cluster.mark('long-transfer')
-    if (load === 'burst' || load < 1)
-      return this.#check('admits', count('written') === writes.length, outcomes)
+    if (load === 'burst' || load < 1) {
+      const isAdmitted = count('written') + this.#excusedRejections(writes) === writes.length
+      return this.#check('admits', isAdmitted, outcomes)
+    }
 
-    const untilMs = forMs + QUEUED_MS * Number(load > 1)
-    const settled = writes.filter(({ endedMs }) => endedMs >= settledMs && endedMs < untilMs)
-    const possible = (untilMs - settledMs) / this.#valueMs
+    // Measure from one batch of responses to another, or the edges would decide a whole batch.
+    const fromMs = lastBatchMs(writes, settledMs)
+    const untilMs = lastBatchMs(writes, forMs + QUEUED_MS * Number(load > 1))
+    const settled = writes.filter(({ endedMs }) => endedMs > fromMs && endedMs <= untilMs)
+    const possible = (untilMs - fromMs) / this.#valueMs
     const written = count('written', settled)
     const least = Math.floor(THROUGHPUT_SHARE_MIN[cluster.plan.protocol] * possible)
     this.#check(
@@ -166,6 +179,14 @@ export class Overload {
       written >= least,
       `${written} of ${possible.toFixed(1)} possible writes; in all ${outcomes}`,
     )
+  }
+
+  /** Counts the writes that a PBFT client may reject (docs/internals/overload.md#clients). */
+  #excusedRejections(writes: readonly Write[]): number {
+    const { load, target } = this.#scene
+    if (this.#cluster.plan.protocol !== 'pbft' || target !== 'client' || load !== 'burst') return 0
+    const end = writes.slice(writes.length - Math.floor(BURST_END.shareMax * writes.length))
+    return end.filter((one) => one.outcome === 'rejected' && one.endedMs >= BURST_END.fromMs).length
   }
 
   #checkBytes(writes: readonly Write[], committed: number, sentBytes: number): void {
@@ -215,4 +236,12 @@ export class Overload {
     this.#cluster.world.tell(() => `${invariant}: ${measured}`)
     check(holds, invariant, () => `${measured}, with ${JSON.stringify(this.#scene)}`)
   }
+}
+
+/** Returns when a write last succeeded before `atMs`, or `atMs` if that is longer ago than a batch. */
+function lastBatchMs(writes: readonly Write[], atMs: number): number {
+  const times = writes.flatMap(({ outcome, endedMs }) =>
+    outcome === 'written' && endedMs <= atMs && endedMs >= atMs - BATCH_MS_MAX ? endedMs : [],
+  )
+  return times.length === 0 ? atMs : Math.max(...times)
 }
