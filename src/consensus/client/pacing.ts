@@ -8,13 +8,15 @@
  * It acts only after a timeout. A permanent window would slow bursts, and reorder a stream.
  */
 import { PROBE_BYTES_MAX } from './retry.js'
-import type { ClientState, Operation, Pacing } from './state.js'
+import type { ClientState, Misses, Operation, Pacing } from './state.js'
 
 /** The throughput is measured over this time. Without a success in it, the cluster has an outage. */
 const PERIOD_MS = 1_000
 /** The send window holds the throughput of this many periods: more than a node's window of one. */
 const WINDOW_PERIODS = 1.5
 const WINDOW_BYTES_MIN = 4 * 1024 * 1024
+/** An overload lasts if commands have kept missing their deadlines for this long. */
+const LASTING_MS = 700
 /** While shedding, a command is sent only if this fraction of its timeout is left. */
 const TIMEOUT_SHARE = 1 / 2
 
@@ -28,10 +30,12 @@ export function succeeded(p: Pacing, bytes: number, now: number): void {
   p.succeededAt = now
 }
 
-/** Starts shedding if there is a backlog. An outage says nothing about the capacity. */
+/** Starts pacing if there is a backlog. An outage says nothing about the capacity. */
 export function timedOut(c: ClientState, { timeoutMs }: Operation): void {
   const { pacing: p, now } = c
-  if (now - p.succeededAt >= PERIOD_MS || !hasBacklog(c)) return
+  const isFirst = !isPacing(p, now)
+  if ((isFirst && now - p.succeededAt >= PERIOD_MS) || !hasBacklog(c)) return
+  if (isFirst) p.firstMissedAt = now
   p.missedAt = now
   p.missedTimeoutMs = timeoutMs
 }
@@ -43,8 +47,20 @@ function hasBacklog({ queue, underWay, pacing }: ClientState): boolean {
 }
 
 /** Successes can pause for up to a timeout, while the transport delivers its stale commands. */
-export function isShedding(p: Pacing, now: number): boolean {
+export function isPacing(p: Pacing, now: number): boolean {
   return now - p.missedAt < PERIOD_MS && now - p.succeededAt < p.missedTimeoutMs
+}
+
+export function isShedding(p: Pacing, now: number): boolean {
+  return isPacing(p, now) && isLasting(p)
+}
+
+/**
+ * Only a lasting overload justifies shedding. The backlog of an outage or a burst also begins with
+ * timeouts, but they end soon, and the commands behind them can still succeed.
+ */
+export function isLasting({ firstMissedAt, missedAt }: Misses): boolean {
+  return missedAt - firstMissedAt >= LASTING_MS
 }
 
 /**

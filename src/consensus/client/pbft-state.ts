@@ -10,7 +10,7 @@ import { faultsMax } from '../pbft/quorum.js'
 import type { SendMark } from '../send-window.js'
 import { type CommandWindow, newCommandWindow } from './pbft-window.js'
 import { noSession, type SessionCodec, type SessionState } from './session.js'
-import type { ClientOutcome } from './state.js'
+import type { ClientOutcome, Misses } from './state.js'
 
 export interface PbftClientOptions {
   /** All replicas, reachable or not. */
@@ -67,7 +67,7 @@ export interface PbftOperation {
   reads: Map<NodeId, Uint8Array | null> | null
 }
 
-export interface PbftClientState extends SessionState {
+export interface PbftClientState extends SessionState, Misses {
   readonly options: PbftClientOptions
   /** Sorted by the bytes of their names: replica v mod n is the primary of view v. */
   replicas: readonly NodeId[]
@@ -172,6 +172,8 @@ export function newPbftClient(options: PbftClientOptions): PbftClientState {
     roundTripMs: 0,
     succeededAt: Number.NEGATIVE_INFINITY,
     overloadedUntil: 0,
+    firstMissedAt: 0,
+    missedAt: 0,
     window: newCommandWindow(),
     views: new Map(),
     view: 0,

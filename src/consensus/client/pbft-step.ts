@@ -11,6 +11,7 @@ import type { Request } from '../contract.js'
 import { compareNodeIds, type NodeId } from '../ids.js'
 import { faultsMax, firstView, quorum } from '../pbft/quorum.js'
 import { UNORDERED_QUERY_BYTES_MAX } from '../request-size.js'
+import { isLasting } from './pacing.js'
 import {
   operationKey,
   type PbftClientEffect,
@@ -44,6 +45,8 @@ const QUEUED_FACTOR_MAX = 10
 const BEHIND_BROADCAST_SHARE_MAX = 1 / 4
 /** Under overload, the share of its timeout that an operation may spend in the client's queue. */
 const QUEUED_SHARE_MAX = 1 / 4
+/** Missed deadlines belong to one overload if they are less than this far apart. */
+const MISS_GAP_MS = 1_000
 /** Bounds the wait for Q matching replies on a slow link, as a multiple of `primaryMs`. */
 const UNORDERED_FACTOR_MAX = 4
 /**
@@ -465,13 +468,18 @@ function expire(c: PbftClientState, out: PbftClientEffect[]): void {
     giveUp(c, operation, out)
     // Count a timeout as overload only if others succeed. After an outage the queue may still
     // drain.
-    if (c.now - c.succeededAt < c.options.primaryMs)
-      c.overloadedUntil = c.now + (c.now - operation.sentAt)
+    if (c.now - c.succeededAt < c.options.primaryMs) missed(c, c.now + (c.now - operation.sentAt))
   }
   if (c.queue.length === 0) return
   for (const operation of c.queue) if (operation.deadline <= c.now) giveUp(c, operation, out)
   c.queue = c.queue.filter((operation) => operation.deadline > c.now)
   if (c.session !== 0) shedStale(c, out)
+}
+
+function missed(c: PbftClientState, overloadedUntil: number): void {
+  if (c.now >= Math.max(c.overloadedUntil, c.missedAt + MISS_GAP_MS)) c.firstMissedAt = c.now
+  c.missedAt = c.now
+  c.overloadedUntil = overloadedUntil
 }
 
 /**
@@ -481,14 +489,14 @@ function expire(c: PbftClientState, out: PbftClientEffect[]): void {
 function shedStale(c: PbftClientState, out: PbftClientEffect[]): void {
   const [dueAt, isOverloaded] = [
     c.now + minimumLatencyMs(c.window, c.now),
-    c.now < c.overloadedUntil,
+    c.now < c.overloadedUntil && isLasting(c),
   ]
   const isStale = ({ deadline, staleAt }: PbftOperation): boolean =>
     deadline < dueAt || (isOverloaded && staleAt <= c.now)
   const stale = c.queue.filter(isStale)
   if (stale.length === 0) return
   // Only a stale head of the queue shows overload. Others may just have short timeouts.
-  if (stale[0] === c.queue[0]) c.overloadedUntil = Math.max(c.overloadedUntil, dueAt)
+  if (stale[0] === c.queue[0]) missed(c, Math.max(c.overloadedUntil, dueAt))
   for (const operation of stale) finish(c, operation, { type: 'Failed', reason: QUEUE_FULL }, out)
   c.queue = c.queue.filter((operation) => !isStale(operation))
 }

@@ -60,14 +60,18 @@ export type SessionOpening = Pick<Operation, 'attempt' | 'retryAt' | 'failures' 
   readonly after: number
 }
 
-export interface Pacing {
+/** The latest series of commands that timed out or were shed, while others succeeded. */
+export interface Misses {
+  firstMissedAt: number
+  missedAt: number
+}
+
+export interface Pacing extends Misses {
   /** The bytes of the commands that succeeded since `periodAt`, and in the period before it. */
   bytes: number
   previousBytes: number
   periodAt: number
   succeededAt: number
-  /** When a command last timed out or was shed, while others succeeded. */
-  missedAt: number
   /** The timeout of the last command that timed out. */
   missedTimeoutMs: number
 }
@@ -179,6 +183,7 @@ export function newClient(options: ClientOptions): ClientState {
       periodAt: NEVER,
       succeededAt: NEVER,
       missedAt: NEVER,
+      firstMissedAt: NEVER,
       missedTimeoutMs: 0,
     },
   }

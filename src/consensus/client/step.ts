@@ -7,7 +7,7 @@ import { assert, unreachable } from '../../base/assert.js'
 import { nextInt } from '../../base/random.js'
 import type { Request } from '../contract.js'
 import type { NodeId } from '../ids.js'
-import { isShedding, isStale, sendWindow, succeeded, timedOut } from './pacing.js'
+import { isPacing, isShedding, isStale, sendWindow, succeeded, timedOut } from './pacing.js'
 import { backoffMs, transferMs } from './retry.js'
 import { beginSession, endedThrough, needsNewSession, nonce, seqEnded } from './session.js'
 import {
@@ -113,7 +113,7 @@ function advance(c: ClientState, out: ClientEffect[]): void {
     c.underWay.set(operation.id, operation)
   }
   if (started > 0) c.queue = c.queue.slice(started)
-  const fits = isShedding(c.pacing, c.now) ? sendWindow(c.pacing, c.underWay.values()) : null
+  const fits = isPacing(c.pacing, c.now) ? sendWindow(c.pacing, c.underWay.values()) : null
   for (const operation of c.underWay.values()) {
     if (operation.attempt !== null || operation.retryAt > c.now) continue
     if (operation.kind === 'query') sendQuery(c, operation, out)

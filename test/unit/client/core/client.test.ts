@@ -440,34 +440,43 @@ describe('a backlog', () => {
     expect(sentIds(large(k, 20, 6_000))).toEqual([20])
   })
 
-  /** Commands 2 and 3 are in flight, and 2 times out at 5,000. Commands 4 to 8 wait. */
+  /** Commands 2 and 3 are in flight, and 2 times out at 5,000. Operations 4 to 9 wait. */
   function backlogged() {
-    const k = withSession({ inflightMax: 2, queuedMax: 8, attemptTimeoutMs: 60_000 })
+    const session = { ...client().c.options.session, answersMax: 1_000 }
+    const k = withSession({ inflightMax: 2, queuedMax: 8, attemptTimeoutMs: 60_000, session })
     k.answer(k.first, 'x')
     k.command(2, 5_000)
     const [third] = k.command(3, 6_000)
     k.tick(1_000)
-    for (const id of [4, 5]) k.command(id, 6_000)
-    k.query(6, 6_000)
-    k.command(7, 8_000)
+    k.command(4, 5_700)
+    for (const id of [5, 6]) k.command(id, 6_000)
+    k.query(7, 6_000)
+    k.command(8, 8_500)
     k.tick(4_000)
-    k.command(8, 9_000)
+    k.command(9, 9_000)
     k.tick(4_900)
     return { ...k, third }
   }
 
-  it('loses its stale commands when one times out while others succeed', () => {
+  it('loses its stale commands when timeouts continue while others succeed', () => {
     const k = backlogged()
     expect(sentIds(k.answer(k.third, 'x'))).toEqual([4])
-    expect(shedIds(k.tick(4_999))).toEqual([])
-    const effects = k.tick(5_000)
-    // Command 4 may be executed, 6 is a query, and 7 and 8 have enough time.
-    expect(shedIds(effects)).toEqual([5])
-    expect(sentIds(effects)).toEqual([6])
-    expect(shedIds(k.tick(5_600))).toEqual([7])
+    expect(shedIds(k.tick(5_000))).toEqual([])
+    const effects = k.tick(5_700)
+    // Command 5 may be executed, 7 is a query, and 8 and 9 have enough time.
+    expect(shedIds(effects)).toEqual([6])
+    expect(sentIds(effects)).toEqual([7])
+    expect(shedIds(k.tick(6_200))).toEqual([8])
     // Nothing has been rejected for a second.
-    k.command(9, 6_700)
-    expect(shedIds(k.tick(6_650))).toEqual([])
+    for (const id of [10, 11]) k.command(id, 7_300)
+    expect(shedIds(k.tick(7_250))).toEqual([])
+  })
+
+  it('is kept if it drains after a timeout', () => {
+    const k = backlogged()
+    const effects = [...k.answer(k.third, 'x'), ...k.tick(5_000)]
+    for (const one of effects) if (one.type !== 'Done') effects.push(...k.answer(one, 'x'))
+    expect(sentIds(effects)).toEqual([4, 5, 6, 7, 8, 9])
   })
 
   it('is kept through an outage', () => {
