@@ -10,8 +10,8 @@ import { PROBE_BYTES_MAX } from '../consensus/client/retry.js'
 import {
   type ClientEffect,
   type ClientInput,
-  type ClientOutcome,
   type ClientState,
+  type Done,
   type NoResponseReason,
   newClient,
   OPENING,
@@ -23,10 +23,12 @@ import type { NodeId } from '../consensus/ids.js'
 import { encodeOk } from '../machine/answers.js'
 import { Code } from '../rpc/status.js'
 import { onAbort } from './abort.js'
+import { deliverAfter, LIST_ALARMS } from './acknowledge.js'
 import type { Attempts } from './attempts.js'
 import { publish } from './diagnostics.js'
 import { mayFollowHint } from './endpoints.js'
 import { ClientError } from './errors.js'
+import { keyValueFlagOf } from './key-value-mark.js'
 import { LeaderProbe } from './leader-probe.js'
 import { UNRESPONSIVE_REASON } from './liveness.js'
 import { NO_ANSWER_YET, OPEN_ATTEMPTS_MAX, OpenAttempt } from './open-attempt.js'
@@ -47,6 +49,7 @@ const FORWARD = { 'quorate-forward': 'true' }
 interface PendingCall {
   readonly resolve: (bytes: Uint8Array) => void
   readonly reject: (error: ClientError) => void
+  readonly deadline: number
   /** The last attempt's failure, if there was one. */
   last: Verdict | null
   /** Created at the first failure, because most calls have none. */
@@ -81,6 +84,8 @@ export class Engine {
   /** The rejections of the attempts to open the next session, each with the newest call's id. */
   #openingRejections = new Rejections<{ readonly verdict: Verdict; readonly lastId: number }>()
   #lastId = OPENING
+  /** Whether a key-value request was made, which shows that the machine is the store. */
+  #usesStore = false
   #closed = false
 
   constructor(endpoints: readonly NodeId[], settings: Settings, attempts: Attempts) {
@@ -128,16 +133,20 @@ export class Engine {
     payload: Uint8Array,
     timeoutMs: number,
     signal?: AbortSignal,
+    acknowledges = 0,
   ): Promise<Uint8Array> {
     const id = ++this.#lastId
+    this.#usesStore ||= keyValueFlagOf(payload) === true
     const answer = new Promise<Uint8Array>((resolve, reject) => {
       if (this.#closed) {
         reject(new ClientError('Closed', 'the client is closed'))
         return
       }
+      const deadline = now() + timeoutMs
       this.#calls.set(id, {
         resolve,
         reject,
+        deadline,
         last: null,
         rejections: null,
         unknown: 0,
@@ -145,11 +154,10 @@ export class Engine {
         open: [],
       })
       this.#runner.startClock()
-      const deadline = now() + timeoutMs
       if (kind === 'query') this.#runner.feed({ type: 'Query', id, query: payload, deadline })
       else {
         const type = kind === 'command' ? 'Command' : 'Enable'
-        this.#runner.feed({ type, id, command: payload, deadline })
+        this.#runner.feed({ type, id, command: payload, deadline, acknowledges })
       }
     })
     if (signal === undefined) return answer
@@ -200,7 +208,7 @@ export class Engine {
       case 'SendQuery':
         return this.#send(effect)
       case 'Done':
-        this.#settle(effect.id, effect.outcome)
+        this.#settle(effect)
     }
   }
 
@@ -406,12 +414,22 @@ export class Engine {
     }
   }
 
-  #settle(id: number, outcome: ClientOutcome): void {
+  /** Sends the acknowledgement that the core asks for, or returns null. It never rejects. */
+  #acknowledge(session: number | undefined): Promise<unknown> | null {
+    if (session === undefined || !this.#usesStore) return null
+    const { commandTimeoutMs } = this.#settings
+    return this.run('command', LIST_ALARMS, commandTimeoutMs, undefined, session).catch(() => {})
+  }
+
+  #settle({ id, outcome, unacknowledged }: Done): void {
+    const acknowledgement = this.#acknowledge(unacknowledged)
     const call = this.#calls.get(id)
     if (call === undefined) return
     this.#calls.delete(id)
     for (const { observer } of call.open.splice(0)) observer.cancel()
     if (call.refusal !== null) call.reject(call.refusal)
+    else if (outcome.type === 'Answer' && acknowledgement !== null)
+      deliverAfter(acknowledgement, call.deadline, () => call.resolve(outcome.bytes))
     else if (outcome.type === 'Answer') call.resolve(outcome.bytes)
     else if (outcome.type === 'Indeterminate') call.reject(indeterminate(outcome.reason, call.last))
     else call.reject(failed(outcome.reason, this.#causeOf(id, call)))

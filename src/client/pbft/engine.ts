@@ -17,6 +17,7 @@ import {
 import { believedPrimary, stepPbftClient } from '../../consensus/client/pbft-step.js'
 import {
   type ClientOutcome,
+  type Done,
   type Operation,
   QUEUE_FULL,
   SESSION_EXPIRED,
@@ -28,9 +29,11 @@ import type { Result, VouchedAnswer } from '../../gen/quorate/v1/quorate.js'
 import { REFUSED_BY_CHECK } from '../../machine/answers.js'
 import { AUTH_ERRORS } from '../../machine/auth/errors.js'
 import { onAbort } from '../abort.js'
+import { deliverAfter, LIST_ALARMS } from '../acknowledge.js'
 import type { Channels } from '../channels.js'
 import { publish } from '../diagnostics.js'
 import { ClientError, upgradeDenied } from '../errors.js'
+import { keyValueFlagOf } from '../key-value-mark.js'
 import type { Settings } from '../options.js'
 import { now, Runner } from '../runner.js'
 import { type ConnectedCluster, connectCluster, type PbftTrust } from './connect-cluster.js'
@@ -62,6 +65,7 @@ export interface SharedPbftState {
 interface PendingCall {
   readonly resolve: (bytes: Uint8Array) => void
   readonly reject: (error: ClientError) => void
+  readonly deadline: number
 }
 
 export class PbftEngine {
@@ -81,6 +85,8 @@ export class PbftEngine {
   #cluster: ConnectedCluster | null = null
   #inFlight: InFlightRequests | null = null
   #lastId = 0
+  /** Whether a key-value request was made, which shows that the machine is the store. */
+  #usesStore = false
   #closed = false
 
   constructor(endpoints: readonly string[], settings: Settings, of: PbftSetup) {
@@ -123,20 +129,23 @@ export class PbftEngine {
     payload: Uint8Array,
     timeoutMs: number,
     signal?: AbortSignal,
+    acknowledges = 0,
   ): Promise<Uint8Array> {
     const deadline = now() + timeoutMs
     if (this.#cluster === null) await this.#connectOnce()
     signal?.throwIfAborted()
     const id = ++this.#lastId
-    const isUrgent = kind === 'command' && this.#trust.isUrgent?.(payload) === true
+    this.#usesStore ||= keyValueFlagOf(payload) === true
+    const isUrgent =
+      acknowledges !== 0 || (kind === 'command' && this.#trust.isUrgent?.(payload) === true)
     const answer = new Promise<Uint8Array>((resolve, reject) => {
       if (this.#closed) {
         reject(new ClientError('Closed', 'the client is closed'))
         return
       }
-      this.#calls.set(id, { resolve, reject })
+      this.#calls.set(id, { resolve, reject, deadline })
       this.#runner.startClock()
-      this.#runner.feed({ type: TYPES[kind], id, payload, deadline, isUrgent })
+      this.#runner.feed({ type: TYPES[kind], id, payload, deadline, isUrgent, acknowledges })
     })
     if (signal === undefined) return answer
     return answer.finally(onAbort(signal, () => this.#runner.feed({ type: 'Abort', id })))
@@ -226,7 +235,7 @@ export class PbftEngine {
         this.#inFlight?.forget(effect)
         return
       case 'Done':
-        this.#settle(effect.id, effect.outcome)
+        this.#settle(effect)
     }
   }
 
@@ -391,15 +400,24 @@ export class PbftEngine {
     this.#runner.feed({ type: 'GiveUp' })
   }
 
-  #settle(id: number, outcome: ClientOutcome): void {
+  /** Sends the acknowledgement that the core asks for, or returns null. It never rejects. */
+  #acknowledge(session: number | undefined): Promise<unknown> | null {
+    if (session === undefined || !this.#usesStore) return null
+    const { commandTimeoutMs } = this.#settings
+    return this.run('command', LIST_ALARMS, commandTimeoutMs, undefined, session).catch(() => {})
+  }
+
+  #settle({ id, outcome, unacknowledged }: Done): void {
+    const acknowledgement = this.#acknowledge(unacknowledged)
     const call = this.#calls.get(id)
     if (call === undefined) return
     this.#calls.delete(id)
     // After a failure, subscribe to all replicas' replies. The operation may have failed before the
     // retry to all replicas, which would have done so.
     if (outcome.type !== 'Answer') this.#cluster?.subscriptions.subscribeAll()
-    if (outcome.type === 'Answer') call.resolve(outcome.bytes)
-    else call.reject(this.#errorOf(outcome))
+    if (outcome.type !== 'Answer') call.reject(this.#errorOf(outcome))
+    else if (acknowledgement === null) call.resolve(outcome.bytes)
+    else deliverAfter(acknowledgement, call.deadline, () => call.resolve(outcome.bytes))
   }
 
   /** Says how many replicas a request needs. A missing quorum and missing replies look the same. */

@@ -8,9 +8,10 @@ import type { Request } from '../contract.js'
 import { compareNodeIds, FIRST_EPOCH, type NodeId } from '../ids.js'
 import { faultsMax } from '../pbft/quorum.js'
 import type { SendMark } from '../send-window.js'
+import type { LargeResponses } from './large-responses.js'
 import { type CommandWindow, newCommandWindow } from './pbft-window.js'
 import { noSession, type SessionCodec, type SessionState } from './session.js'
-import type { ClientOutcome, Misses } from './state.js'
+import type { Done, Misses } from './state.js'
 
 export interface PbftClientOptions {
   /** All replicas, reachable or not. */
@@ -45,6 +46,8 @@ export interface PbftOperation {
   /** Whether the send window limits this operation, and the window's state when it was sent. */
   isPaced: boolean
   mark: SendMark | null
+  /** The session whose responses this command acknowledges. 0 for a caller's operation. */
+  acknowledges: number
   /** Null until first sent. The request is signed, so it changes only after Overloaded. */
   request: Request | null
   /** How many times the request was sent: first to the primary, then to all replicas. */
@@ -94,6 +97,7 @@ export interface PbftClientState extends SessionState, Misses {
   /** The operations in flight by session and seq, to match replies to them. */
   readonly byNumber: Map<string, PbftOperation>
   queue: PbftOperation[]
+  readonly large: LargeResponses
 }
 
 export type PbftClientInput =
@@ -105,6 +109,8 @@ export type PbftClientInput =
       readonly deadline: number
       /** If true, the command bypasses the send window, as queries do. */
       readonly isUrgent?: boolean
+      /** The `unacknowledged` session of a Done effect, if this command only acknowledges it. */
+      readonly acknowledges?: number
     }
   /** A reply for exactly the signed request. The host has verified the replica's signature. */
   | {
@@ -156,7 +162,7 @@ export type PbftClientEffect =
     }
   /** No reply to this request is expected any more. */
   | { readonly type: 'Forget'; readonly session: number; readonly seq: number }
-  | { readonly type: 'Done'; readonly id: number; readonly outcome: ClientOutcome }
+  | Done
 
 export function newPbftClient(options: PbftClientOptions): PbftClientState {
   const replicas = [...options.replicas].sort(compareNodeIds)
@@ -182,6 +188,7 @@ export function newPbftClient(options: PbftClientOptions): PbftClientState {
     underWay: new Map(),
     byNumber: new Map(),
     queue: [],
+    large: new Set(),
   }
 }
 

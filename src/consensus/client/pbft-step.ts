@@ -11,6 +11,7 @@ import type { Request } from '../contract.js'
 import { compareNodeIds, type NodeId } from '../ids.js'
 import { faultsMax, firstView, quorum } from '../pbft/quorum.js'
 import { UNORDERED_QUERY_BYTES_MAX } from '../request-size.js'
+import { FINAL_SEQ, responseStored, takeUnacknowledged } from './large-responses.js'
 import { isLasting } from './pacing.js'
 import {
   operationKey,
@@ -157,6 +158,7 @@ function start(
   const operation = newOperation({ id, kind: KINDS[input.type], payload, deadline })
   operation.staleAt = c.now + QUEUED_SHARE_MAX * (deadline - c.now)
   operation.isPaced = input.type === 'Command' && input.isUrgent !== true
+  operation.acknowledges = input.acknowledges ?? 0
   const at = placeInQueue(c, operation)
   if (at < 0) c.queue.push(operation)
   else c.queue.splice(at, 0, operation)
@@ -183,6 +185,7 @@ function newOperation(
   // Keep the spread last: in Node 20 each field after it costs 1 µs.
   return {
     request: null,
+    acknowledges: 0,
     staleAt: 0,
     isPaced: false,
     mark: null,
@@ -238,11 +241,18 @@ function mayDelayBroadcast(operation: PbftOperation, now: number): boolean {
 }
 
 function number(c: PbftClientState, operation: PbftOperation): void {
-  const { payload: command, kind } = operation
+  const { payload: command, kind, acknowledges } = operation
   if (kind === 'enable')
     operation.request = {
       ...{ session: 0, seq: nonce(c.random), ackedThrough: 0, command },
       enables: true,
+    }
+  else if (acknowledges !== 0 && acknowledges !== c.session)
+    operation.request = {
+      session: acknowledges,
+      seq: FINAL_SEQ,
+      ackedThrough: FINAL_SEQ - 1,
+      command,
     }
   else {
     const seq = ++c.lastSeq
@@ -524,15 +534,24 @@ function finish(
   out: PbftClientEffect[],
 ): void {
   c.underWay.delete(operation.id)
-  out.push({ type: 'Done', id: operation.id, outcome })
   const { request, mark, payload } = operation
+  // The session does not store responses to reads.
+  const bytes = outcome.type === 'Answer' && operation.kind === 'command' ? outcome.bytes.length : 0
+  responseStored(c.large, request?.session ?? 0, bytes)
+  const unacknowledged = c.large.size > 0 ? takeUnacknowledged(c.large, (id) => uses(c, id)) : 0
+  const done = { type: 'Done', id: operation.id, outcome } as const
+  out.push(unacknowledged === 0 ? done : { ...done, unacknowledged })
   if (mark !== null)
     commandEnded(c.window, mark, payload.length, outcome.type === 'Answer' ? c.now : null)
   if (request === null) return
   forget(c, operation, out)
-  // The session does not store responses to reads.
-  const isStored = outcome.type === 'Answer' && operation.kind === 'command'
-  if (request.session === c.session) seqEnded(c, request.seq, isStored ? outcome.bytes.length : 0)
+  if (request.session === c.session) seqEnded(c, request.seq, bytes)
+}
+
+/** Whether a request in flight is in this session, or a waiting command will be. */
+function uses(c: PbftClientState, session: number): boolean {
+  for (const { request } of c.underWay.values()) if (request?.session === session) return true
+  return session === c.session && c.queue.some(({ kind }) => kind === 'command')
 }
 
 function forget(c: PbftClientState, operation: PbftOperation, out: PbftClientEffect[]): void {

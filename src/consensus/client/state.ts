@@ -5,6 +5,7 @@
 import { type RandomState, seededRandom } from '../../base/random.js'
 import type { Request } from '../contract.js'
 import type { NodeId } from '../ids.js'
+import type { LargeResponses } from './large-responses.js'
 import { noSession, type SessionCodec, type SessionState } from './session.js'
 
 export interface ClientOptions {
@@ -33,6 +34,8 @@ export interface Operation {
   /** When the operation times out, in ms on the clock of the Tick inputs. */
   readonly deadline: number
   readonly timeoutMs: number
+  /** The session whose responses this command acknowledges. 0 for a caller's operation. */
+  acknowledges: number
   /** The session and seq are 0 until the first attempt. They change only if the seq is blocked. */
   session: number
   seq: number
@@ -88,6 +91,7 @@ export interface ClientState extends SessionState {
   readonly underWay: Map<number, Operation>
   queue: Operation[]
   readonly pacing: Pacing
+  readonly large: LargeResponses
 }
 
 export type ClientInput =
@@ -96,6 +100,8 @@ export type ClientInput =
       readonly id: number
       readonly command: Uint8Array
       readonly deadline: number
+      /** The `unacknowledged` session of a Done effect, if this command only acknowledges it. */
+      readonly acknowledges?: number
     }
   | {
       readonly type: 'Query'
@@ -145,7 +151,15 @@ export type ClientEffect =
       readonly deadline: number
       readonly timeoutMs: number
     }
-  | { readonly type: 'Done'; readonly id: number; readonly outcome: ClientOutcome }
+  | Done
+
+export interface Done {
+  readonly type: 'Done'
+  readonly id: number
+  readonly outcome: ClientOutcome
+  /** A session with large responses. The host should send a command that acknowledges them. */
+  readonly unacknowledged?: number
+}
 
 export type ClientOutcome =
   | { readonly type: 'Answer'; readonly bytes: Uint8Array }
@@ -177,6 +191,7 @@ export function newClient(options: ClientOptions): ClientState {
     opening: null,
     underWay: new Map(),
     queue: [],
+    large: new Set(),
     pacing: {
       bytes: 0,
       previousBytes: 0,

@@ -7,6 +7,7 @@ import { assert, unreachable } from '../../base/assert.js'
 import { nextInt } from '../../base/random.js'
 import type { Request } from '../contract.js'
 import type { NodeId } from '../ids.js'
+import { FINAL_SEQ, responseStored, takeUnacknowledged } from './large-responses.js'
 import { isPacing, isShedding, isStale, sendWindow, succeeded, timedOut } from './pacing.js'
 import { backoffMs, transferMs } from './retry.js'
 import { beginSession, endedThrough, needsNewSession, nonce, seqEnded } from './session.js'
@@ -38,9 +39,12 @@ const PROMPT_FAILURES_MAX = 4
 export function stepClient(c: ClientState, input: ClientInput): ClientEffect[] {
   const out: ClientEffect[] = []
   switch (input.type) {
-    case 'Command':
-      start(c, newOperation(c, input.id, 'command', input.command, input.deadline), out)
+    case 'Command': {
+      const operation = newOperation(c, input.id, 'command', input.command, input.deadline)
+      operation.acknowledges = input.acknowledges ?? 0
+      start(c, operation, out)
       break
+    }
     case 'Enable':
       start(c, newOperation(c, input.id, 'enable', input.command, input.deadline), out)
       break
@@ -84,6 +88,7 @@ function newOperation(
     payload,
     deadline,
     timeoutMs: deadline - c.now,
+    acknowledges: 0,
     session: 0,
     seq: 0,
     blockedAttempt: 0,
@@ -131,6 +136,10 @@ function sendQuery(c: ClientState, operation: Operation, out: ClientEffect[]): v
 
 function sendCommand(c: ClientState, operation: Operation, out: ClientEffect[]): void {
   if (operation.seq === 0 && operation.kind === 'enable') operation.seq = nonce(c.random)
+  if (operation.seq === 0 && operation.acknowledges !== 0 && operation.acknowledges !== c.session) {
+    operation.session = operation.acknowledges
+    operation.seq = FINAL_SEQ
+  }
   if (operation.seq === 0) {
     if (needsNewSession(c, c.now, c.options.session)) c.session = 0
     if (c.session === 0) {
@@ -397,9 +406,20 @@ function finish(
   out: ClientEffect[],
 ): void {
   c.underWay.delete(operation.id)
-  out.push({ type: 'Done', id: operation.id, outcome })
   const bytes = outcome.type === 'Answer' ? outcome.bytes.length : 0
   if (operation.session !== 0 && operation.session === c.session) seqEnded(c, operation.seq, bytes)
+  responseStored(c.large, operation.session, bytes)
+  const unacknowledged = c.large.size > 0 ? takeUnacknowledged(c.large, (id) => uses(c, id)) : 0
+  const done = { type: 'Done', id: operation.id, outcome } as const
+  out.push(unacknowledged === 0 ? done : { ...done, unacknowledged })
+}
+
+/** Whether a pending command is in this session, or will be. */
+function uses(c: ClientState, session: number): boolean {
+  const isIn = (one: Operation): boolean =>
+    one.kind === 'command' && (one.session || c.session) === session
+  for (const one of c.underWay.values()) if (isIn(one)) return true
+  return session === c.session && c.queue.some(isIn)
 }
 
 export function isIdle(c: ClientState): boolean {

@@ -386,6 +386,32 @@ describe('at the deadline', () => {
   })
 })
 
+describe('a large response', () => {
+  const LARGE = 'x'.repeat(1024 * 1024 + 1)
+  const dueOf = (effects) => doneOf(effects).map((e) => e.unacknowledged)
+  const acknowledge = (k) =>
+    k.step({ type: 'Command', id: 99, command: bytes('a'), deadline: 10_000, acknowledges: 9 })
+
+  it('is acknowledged once the earlier commands have ended', () => {
+    const k = withSession()
+    expect(dueOf(k.answer(k.command(2)[0], LARGE))).toEqual([undefined])
+    expect(dueOf(k.answer(k.first, 'x'))).toEqual([9])
+    const [sent] = acknowledge(k)
+    expect(sent.request).toMatchObject({ session: 9, seq: 3, ackedThrough: 2 })
+    expect(dueOf(k.answer(sent, 'x'))).toEqual([undefined])
+  })
+
+  it('is acknowledged in its own session, if the client has abandoned that', () => {
+    const k = withSession()
+    k.answer(k.command(2)[0], LARGE)
+    k.answer(k.command(3)[0], 'session 10')
+    expect(dueOf(k.answer(k.first, 'x'))).toEqual([9])
+    const [{ request }] = acknowledge(k)
+    expect([request.session, request.seq - request.ackedThrough]).toEqual([9, 1])
+    expect(request.ackedThrough).toBeGreaterThanOrEqual(2)
+  })
+})
+
 describe('limits', () => {
   it('apply to the commands in progress and to those that wait; more are rejected', () => {
     const k = withSession({ inflightMax: 2, queuedMax: 1 })
