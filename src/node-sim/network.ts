@@ -37,6 +37,8 @@ export class SimNetwork implements StreamNetwork {
   readonly slow: Map<string, number> = new Map()
   /** The uplink of each machine whose bandwidth to other members is limited. */
   readonly uplinks: Map<string, Uplink> = new Map()
+  /** The time that bytes to or from each distant machine need in addition. */
+  readonly delaysMs: Map<string, number> = new Map()
   /** DNS overrides. Any other host name resolves to the machine of the same name. */
   readonly hosts: Map<string, string> = new Map()
   readonly dns: SimDns

@@ -28,6 +28,7 @@ export interface StreamNetwork {
   readonly streams: Set<SimStream>
   readonly slow: ReadonlyMap<string, number>
   readonly uplinks: ReadonlyMap<string, Uplink>
+  readonly delaysMs: ReadonlyMap<string, number>
   carries(from: string, to: string): boolean
   latencyMs(): number
 }
@@ -160,11 +161,13 @@ export class SimStream implements ByteStream {
   }
 
   #travel(bytes: Buffer | null): void {
-    const { world, plan } = this.#links
+    const { world, plan, delaysMs } = this.#links
     const length = bytes?.length ?? 0
+    const delayMs =
+      delaysMs.get(this.owner.machine) ?? delaysMs.get(this.#peer?.owner.machine ?? '') ?? 0
     const after = this.#unread.at(-1)?.arrivesAt ?? 0
     const arrivesAt =
-      Math.max(after, world.now + this.#links.latencyMs()) + length / plan.bytesPerMs
+      Math.max(after, world.now + this.#links.latencyMs() + delayMs) + length / plan.bytesPerMs
     if (this.#unread.push({ bytes, arrivesAt }) === 1) this.#deliverAfter(0)
   }
 

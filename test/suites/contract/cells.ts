@@ -32,6 +32,7 @@ const NO_LEARNERS: Verdict = { is: 'void', because: 'PBFT has no learners' }
 const NO_PEERS: Verdict = { is: 'void', because: 'a command runs only a node without peers' }
 const BRIEF: Verdict = { is: 'void', because: 'its node ends with the command' }
 const ONE_CALL: Verdict = { is: 'void', because: 'a command exits after one call' }
+const NO_LINK: Verdict = { is: 'void', because: 'its node is on the same machine' }
 const FOR_PBFT: Verdict = { is: 'void', because: 'a gateway refuses a Raft cluster' }
 
 const BANNED: Verdict = { is: 'limit', failure: /rpc not supported for learner/ }
@@ -56,6 +57,7 @@ const TABLE: Record<WayName, Record<PromiseName, readonly [raft: Verdict, pbft: 
     problems: [KEPT, KEPT],
     procedures: [NO_CALL, NO_CALL],
     fleets: [KEPT, KEPT],
+    capacity: [KEPT, KEPT],
     release: [KEPT, KEPT],
   },
   EtcdClient: {
@@ -75,6 +77,7 @@ const TABLE: Record<WayName, Record<PromiseName, readonly [raft: Verdict, pbft: 
     problems: [KEPT, KEPT],
     procedures: [KEPT, KEPT],
     fleets: [KEPT, KEPT],
+    capacity: [KEPT, KEPT],
     release: [KEPT, KEPT],
   },
   'remote tables': {
@@ -94,6 +97,7 @@ const TABLE: Record<WayName, Record<PromiseName, readonly [raft: Verdict, pbft: 
     problems: [KEPT, KEPT],
     procedures: [KEPT, KEPT],
     fleets: [KEPT, KEPT],
+    capacity: [KEPT, KEPT],
     release: [KEPT, KEPT],
   },
   createNode: {
@@ -113,6 +117,7 @@ const TABLE: Record<WayName, Record<PromiseName, readonly [raft: Verdict, pbft: 
     problems: [KEPT, KEPT],
     procedures: [KEPT, KEPT],
     fleets: [KEPT, KEPT],
+    capacity: [NO_LINK, NO_LINK],
     release: [KEPT, KEPT],
   },
   holder: {
@@ -132,6 +137,7 @@ const TABLE: Record<WayName, Record<PromiseName, readonly [raft: Verdict, pbft: 
     problems: [KEPT, KEPT],
     procedures: [KEPT, KEPT],
     fleets: [KEPT, KEPT],
+    capacity: [NO_LINK, NO_LINK],
     release: [KEPT, KEPT],
   },
   'second process': {
@@ -151,6 +157,7 @@ const TABLE: Record<WayName, Record<PromiseName, readonly [raft: Verdict, pbft: 
     problems: [KEPT, KEPT],
     procedures: [KEPT, KEPT],
     fleets: [KEPT, KEPT],
+    capacity: [NO_LINK, NO_LINK],
     release: [KEPT, KEPT],
   },
   command: {
@@ -170,6 +177,7 @@ const TABLE: Record<WayName, Record<PromiseName, readonly [raft: Verdict, pbft: 
     problems: [KEPT, KEPT],
     procedures: [NO_CALL, NO_CALL],
     fleets: [ONE_CALL, ONE_CALL],
+    capacity: [NO_LINK, NO_LINK],
     release: [ONE_CALL, ONE_CALL],
   },
   'lone command': {
@@ -189,6 +197,7 @@ const TABLE: Record<WayName, Record<PromiseName, readonly [raft: Verdict, pbft: 
     problems: [KEPT, NO_PEERS],
     procedures: [NO_CALL, NO_PEERS],
     fleets: [ONE_CALL, NO_PEERS],
+    capacity: [NO_LINK, NO_PEERS],
     release: [ONE_CALL, NO_PEERS],
   },
   gateway: {
@@ -208,6 +217,7 @@ const TABLE: Record<WayName, Record<PromiseName, readonly [raft: Verdict, pbft: 
     problems: [FOR_PBFT, KEPT],
     procedures: [FOR_PBFT, KEPT],
     fleets: [FOR_PBFT, KEPT],
+    capacity: [FOR_PBFT, KEPT],
     release: [FOR_PBFT, KEPT],
   },
 }

@@ -8,6 +8,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, it } from 'vitest'
 import { pick, seededRandom } from '../../../src/base/random.js'
+import { capacity } from './capacity.js'
 import type { Case, SeededPromise } from './case.js'
 import { CELLS, type Cell } from './cells.js'
 import { fleets } from './fleets.js'
@@ -18,7 +19,7 @@ import { Scene } from './scene.js'
 import type { Site } from './site.js'
 import { WAYS } from './ways.js'
 
-export const SEEDED_PROMISES = { procedures, fleets, release }
+export const SEEDED_PROMISES = { procedures, fleets, capacity, release }
 
 const FIRST_SEED = process.env.FIRST_SEED || '1'
 const RUNS_ALL = process.env.QUORATE_TESTS === 'all'

@@ -16,6 +16,7 @@ import { BUCKET_URL, SimBucket } from '../../../src/node-sim/archive/bucket.js'
 import { type Cluster, DATA_DIR } from '../../../src/node-sim/cluster.js'
 import { CLIENT_PORT, PEER_PORT } from '../../../src/node-sim/member.js'
 import type { SimProcess } from '../../../src/node-sim/runtime.js'
+import { Uplink } from '../../../src/node-sim/uplink.js'
 import { simulated } from '../../unit/node-sim/simulated.js'
 import type { Site } from './site.js'
 
@@ -126,6 +127,18 @@ function siteOf(cluster: Cluster, isSeeded: boolean): Site {
     dropConnections(name) {
       for (const stream of network.streams)
         if (stream.owner.machine === name && !stream.isConnecting) stream.drop()
+    },
+    shapeLink({ delayMs = 0, bytesPerMs }) {
+      network.delaysMs.set('program', delayMs)
+      if (bytesPerMs === undefined) return
+      // An uplink limits only the connections to machines that also have one.
+      for (const machine of [...members.map((one) => one.machine), ...gateways.keys()])
+        network.uplinks.set(machine, new Uplink(cluster.world, NETWORK.bytesPerMs))
+      network.uplinks.set('program', new Uplink(cluster.world, bytesPerMs))
+      network.slow.set('program', bytesPerMs)
+    },
+    suspendAll(ms) {
+      for (const { process } of members) process?.suspend(ms)
     },
     metrics(endpoint) {
       const { node, process } = members.find((one) => one.endpoint === endpoint)!

@@ -55,6 +55,10 @@ export interface Site {
   cut(name: string, cut: Cut): () => void
   /** Silently discards all further bytes of a machine's open connections. New ones work. */
   dropConnections(name: string): void
+  /** Changes the link of the application's machine. Only simulated machines support it. */
+  shapeLink?(link: { delayMs?: number; bytesPerMs?: number }): void
+  /** Stops all servers' processes for this time. Only simulated machines support it. */
+  suspendAll?(ms: number): void
   /** The page `/metrics` of a client port. */
   metrics(endpoint: string): Promise<string>
 }
