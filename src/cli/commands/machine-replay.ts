@@ -143,8 +143,7 @@ async function compare(run: Run, deployed: Replay, next: Replay): Promise<Index 
     return firsts.splice(0).every((first, at) => {
       count(run, first.step)
       const second = others[at] ?? first
-      if (first.hash === second.hash && equalBytes(first.step.result, second.step.result))
-        return true
+      if (isSame(first, second)) return true
       found.push([first, second])
       return false
     })
@@ -161,6 +160,13 @@ async function compare(run: Run, deployed: Replay, next: Replay): Promise<Index 
     if (pair.first !== pair.second) run.report.difference(pair)
   })
   return first.step.context.index
+}
+
+/** `advance` has no result, so it also differs if only the new code throws. */
+function isSame({ step, hash }: Captured, next: Captured): boolean {
+  const breaksAdvance =
+    step.command === null && step.error === undefined && next.step.error !== undefined
+  return hash === next.hash && equalBytes(step.result, next.step.result) && !breaksAdvance
 }
 
 /** Collects a replay's steps. Capturing a state is cheap, since it copies only the maps' roots. */

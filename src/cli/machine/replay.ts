@@ -3,6 +3,7 @@ import { EMPTY } from '../../base/bytes.js'
 import { messageOf } from '../../base/error-code.js'
 import type { Entry } from '../../consensus/contract.js'
 import type { Index } from '../../consensus/ids.js'
+import { definedPartsOf } from '../../machine/defined.js'
 import { machineDisplayName, UNNAMED } from '../../machine/identity.js'
 import type { SessionMachine } from '../../machine/machine.js'
 import type { ApplyContext, StateMachine } from '../../machine/state-machine.js'
@@ -17,7 +18,7 @@ export interface Step {
   /** Null for `advance`. */
   readonly command: Uint8Array | null
   readonly result: Uint8Array
-  /** The exception of a function that has failed. The machine reports at most ten a second. */
+  /** The exception of a function that has failed. For commands, at most ten a second have one. */
   readonly error: string | undefined
 }
 
@@ -55,6 +56,8 @@ export class Replay {
       ...instance,
       advance: (context) => {
         instance.advance?.(context)
+        // Do not rely on the log, which omits exceptions beyond its rate limit.
+        this.#error ??= definedPartsOf(instance)?.failure()?.why
         this.#report(context, null, EMPTY)
       },
       apply: (command, context) => this.#report(context, command, instance.apply(command, context)),

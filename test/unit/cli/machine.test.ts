@@ -40,6 +40,7 @@ const MODULES = {
   same: SOURCE.replace('amount / 10', 'amount / 5 / 2'),
   fee: SOURCE.replace('amount / 10', 'amount > 50 ? 1 : amount / 10'),
   bug: SOURCE.replace('lots.get(id)?.high', 'lots.get(id).high'),
+  expiry: SOURCE.replace('queries:', 'advance: ({ typo }) => typo.size, queries:'),
   other: SOURCE.replace("'auctions'", "'other'"),
   throws: "\nthrow new Error('no configuration')",
   syntax: 'export const = 1',
@@ -272,6 +273,21 @@ describe('machine replay', () => {
       stdout:
         '  bid "vase" 80 -> ok 80\n- lots "vase" {"high":80,"fee":8}\n+ lots "vase" {"high":80,"fee":1}\n',
     })
+  })
+
+  it('stops where only the new advance throws, but passes its fix', async () => {
+    expect(await replay('@expiry.mjs --against @old.mjs')).toMatchObject({
+      code: 5,
+      stdout: expect.stringMatching(/\(advance\) \(TypeError: .*size/),
+    })
+    expect(await replay('@old.mjs --against @expiry.mjs')).toMatchObject({ code: 0 })
+  })
+
+  it('prints a failed advance for every entry', async () => {
+    const lines = linesOf(await replay('@expiry.mjs --json'))
+    const failed = lines.filter(({ name }) => name === '(advance)')
+    expect(failed.length).toBeGreaterThan(10)
+    expect(failed.length).toBe(lines.at(-1)?.lastIndex)
   })
 
   it('shows the exception of a command that fails only with the new code', async () => {
