@@ -1,10 +1,14 @@
 /** `machine replay`: prints a node's commands, a key's history, or where two modules differ. */
 import { equalBytes } from '../../base/bytes.js'
+import { SILENT } from '../../base/log.js'
 import type { Index } from '../../consensus/ids.js'
+import { FIRST_VERSION } from '../../consensus/machine-version.js'
+import { definedPartsOf } from '../../machine/defined.js'
+import { type CommandChanges, commandChanges } from '../../node/data/machine-record.js'
 import { EXIT, usageError } from '../errors.js'
 import { entriesIn, paired } from '../machine/entries.js'
 import { lastIndexOf, openDirectory, readHistory, type Start } from '../machine/history.js'
-import { loadMachine } from '../machine/module.js'
+import { loadMachine, type MachineModule } from '../machine/module.js'
 import { Replay, requireSameMachine, type Step } from '../machine/replay.js'
 import {
   nameOf,
@@ -74,13 +78,34 @@ export async function replay(path: string, flags: ReplayFlags): Promise<number> 
   ]
   if (against !== undefined)
     lines.push(differsAt === null ? outcome : `${compared} first differ at index ${differsAt}`)
+  const active = directory.identity.machine?.version ?? FIRST_VERSION
+  const changes = changesAt(active, deployed, module)
+  if (changes !== null)
+    lines.push(
+      `${flags.machine} ${changes.text} at the active version ${active}: give a new command a higher \`since\`, and keep each old one`,
+    )
   run.report.summary(lines, {
     ...{ startIndex: start.index, lastIndex, commands: Object.fromEntries(run.counts), verifiedAt },
     oldestVersion,
-    ...(against !== undefined && { differsAt }),
+    ...(against !== undefined && {
+      differsAt,
+      added: changes?.added ?? [],
+      removed: changes?.removed ?? [],
+    }),
   })
-  if (differsAt !== null) return EXIT.compareFailed
+  if (differsAt !== null || changes !== null) return EXIT.compareFailed
   return against !== undefined && commands === '' ? EXIT.unknown : EXIT.ok
+}
+
+/** Compares the modules' commands as a member does at startup. The log may have no call of them. */
+function changesAt(
+  version: number,
+  ...modules: [deployed: MachineModule, next: MachineModule]
+): CommandChanges | null {
+  const [before, after] = modules.map((one) =>
+    definedPartsOf(one.create(SILENT))?.commandsAt?.(version),
+  )
+  return before === undefined || after === undefined ? null : commandChanges(before, after)
 }
 
 function count({ counts }: Run, step: Step): void {

@@ -41,6 +41,11 @@ const MODULES = {
   fee: SOURCE.replace('amount / 10', 'amount > 50 ? 1 : amount / 10'),
   bug: SOURCE.replace('lots.get(id)?.high', 'lots.get(id).high'),
   expiry: SOURCE.replace('queries:', 'advance: ({ typo }) => typo.size, queries:'),
+  added: SOURCE.replace('note:', 'ping() {}, note:'),
+  since: SOURCE.replace('note:', 'ping: { since: 2, run() {} }, note:').replace(
+    'state:',
+    'version: 2, state:',
+  ),
   other: SOURCE.replace("'auctions'", "'other'"),
   throws: "\nthrow new Error('no configuration')",
   syntax: 'export const = 1',
@@ -281,6 +286,17 @@ describe('machine replay', () => {
       stdout: expect.stringMatching(/\(advance\) \(TypeError: .*size/),
     })
     expect(await replay('@old.mjs --against @expiry.mjs')).toMatchObject({ code: 0 })
+  })
+
+  it('fails for other commands at the active version, although the log has no call of them', async () => {
+    expect(await replay('@added.mjs --against @old.mjs')).toMatchObject({
+      code: 5,
+      stderr: expect.stringContaining('added.mjs adds ping at the active version 1'),
+    })
+    expect(linesOf(await replay('@old.mjs --against @added.mjs --json'))).toMatchObject([
+      { type: 'summary', differsAt: null, added: [], removed: ['ping'] },
+    ])
+    expect(await replay('@since.mjs --against @old.mjs')).toMatchObject({ code: 0 })
   })
 
   it('prints a failed advance for every entry', async () => {
