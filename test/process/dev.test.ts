@@ -238,3 +238,52 @@ it('`quorate dev --machine` runs a module, and rejects its folder for other code
     await rm(dir, { recursive: true, force: true })
   }
 })
+
+it('`quorate dev --machine` accepts a new command, except in a node that restarts alone', {
+  tags: ['long'],
+}, async () => {
+  const dir = await mkdtemp(join(tmpdir(), 'quorate-dev-'))
+  const module = join(dir, 'shop.mjs')
+  const library = new URL('../../dist/modules/machine.js', import.meta.url).href
+  const source = await readFile(join(import.meta.dirname, '../../examples/shop/shop.mjs'), 'utf8')
+  const add = (commands: string) =>
+    writeFile(
+      module,
+      source.replace('quorate/machine', library).replace('stock:', `${commands} stock:`),
+    )
+  const flags = [
+    '--data-dir',
+    join(dir, 'data'),
+    '--base-port',
+    '0',
+    '--nodes',
+    '2',
+    '--machine',
+    module,
+  ]
+  const hasRecorded = (name: string) =>
+    expect
+      .poll(() => readFile(join(dir, 'data/n1/node.json'), 'utf8'), { timeout: 20_000 })
+      .toContain(`"${name}"`)
+  await add('')
+  let dev = startDev(flags)
+  try {
+    await dev.line(/machine call NAME/)
+    await hasRecorded('stock')
+    dev.signal('SIGTERM')
+    expect(await dev.exit).toBe(0)
+
+    await add('ping() {},')
+    dev = startDev(flags)
+    const pid = Number(/pid (\d+)/.exec(String(await dev.line(/^ +n1 .* pid \d+/)))?.[1])
+    await hasRecorded('ping')
+    await add('ping() {}, pong() {},')
+    process.kill(pid, 'SIGKILL')
+    await dev.line(/n1 ended \(exit code 7\): the state machine adds pong/)
+    dev.signal('SIGTERM')
+    await dev.exit
+  } finally {
+    dev.child.kill('SIGKILL')
+    await rm(dir, { recursive: true, force: true })
+  }
+})

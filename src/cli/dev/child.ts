@@ -32,6 +32,7 @@ export class Child {
   readonly #options: ChildOptions
   readonly #log: LogFile
   #process: ChildProcess | null = null
+  #hasStarted = false
 
   constructor(options: ChildOptions) {
     this.member = options.member
@@ -59,7 +60,10 @@ export class Child {
 
   start(): void {
     const bornAt = performance.now()
-    const child = fork(MAIN, serveArguments(this.#options), {
+    // A restart may load an edited module beside members that still run the old one.
+    const together = this.#hasStarted ? [] : ['--with-all-members']
+    this.#hasStarted = true
+    const child = fork(MAIN, [...serveArguments(this.#options), ...together], {
       stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
       execArgv: EXEC_ARGV,
       // Drop the variables that configure a node, so that only cluster.json determines the cluster.

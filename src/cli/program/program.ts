@@ -90,6 +90,8 @@ function harden(command: Command): Command {
 
 function addServe(program: Command, _: SetExitCode, args: readonly string[]): void {
   const serve = program.command('serve').description('run a node')
+  // Only `dev` passes this flag, when it starts all members with one module.
+  serve.addOption(new Option('--with-all-members').hideHelp())
   machineOptions(addServeOptions(serve, args)).action(
     async (options: Record<string, unknown>, command: Command) => {
       const { serve } = await import('../commands/serve.js')
