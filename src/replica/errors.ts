@@ -58,7 +58,7 @@ export function fileFailed(error: FileError | null): NodeError {
 
 const RESTORE_BACKUP = 'No other member has a copy: restore a backup (docs/backups.md)'
 const SALVAGE =
-  '`quorate snapshot salvage DATA_DIR FILE` creates a backup from the keys that are still readable'
+  'For the key-value store, `quorate snapshot salvage DATA_DIR FILE` creates a backup from the keys that are still readable'
 
 /** The error for corruption that cannot be repaired. `isAlone`: there is no other member. */
 export function damaged(problem: string, isAlone: boolean): NodeError {

@@ -382,6 +382,13 @@ describe('a message names the cause', () => {
     }
   }
 
+  it('for an attempt to salvage a custom machine', async () => {
+    expect(await quorate('snapshot salvage @data @salvaged.db')).toMatchObject({
+      code: 7,
+      stderr: expect.stringContaining('"auctions", and only the key-value store can be salvaged'),
+    })
+  })
+
   it('for a corrupted log', async () => {
     corrupted('data', 'wal', 'bad-log')
     expect(await quorate('machine replay @bad-log --machine @old.mjs')).toMatchObject({
