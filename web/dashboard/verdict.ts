@@ -106,16 +106,16 @@ export function assessHealth(cluster: ClusterAnswer): ClusterHealth {
     ...disconnections(gapsOf({ ...cluster, nodes: unexplained })),
     ...(reported.some(({ kind }) => kind === 'corrupt') ? [] : divergence(cluster)),
   ].toSorted((a, b) => Number(b.tone === 'bad') - Number(a.tone === 'bad'))
-  const part = `${present.length} of ${count(voters.length, isPbft(cluster) ? 'replica' : 'node')} are participating`
+  const part = `${present.length} of ${count(voters.length, isPbft(cluster) ? 'replica' : 'node')} ${be(present.length)} participating`
   if (present.length < needed) {
     const running = voters.filter((node) => isAlive(node, cluster)).length
-    const few = running < needed ? `${running} of ${voters.length} are running` : part
+    const few = running < needed ? `${running} of ${voters.length} ${be(running)} running` : part
     const changing = voters.filter(isChangingView).map(({ name }) => name)
     const why = changing.length === 0 ? '' : ` In a view change: ${changing.join(', ')}.`
     return {
       tone: 'bad',
       title: 'No quorum',
-      text: `${few}, and ${needed} are needed: writes wait until then.${why}`,
+      text: `${few}, and ${needed} ${be(needed)} needed: writes wait until then.${why}`,
       problems,
     }
   }
@@ -373,4 +373,8 @@ export function nameOf({ nodes }: ClusterAnswer, id: string): string {
 
 function count(number: number, noun: string): string {
   return `${number} ${noun}${number === 1 ? '' : 's'}`
+}
+
+function be(number: number): string {
+  return number === 1 ? 'is' : 'are'
 }

@@ -64,6 +64,13 @@ describe('the verdict on a cluster', () => {
     expect(assessHealth(clusterOf(['n1'])).title).toBe('Healthy')
   })
 
+  it('uses the singular for one node', () => {
+    expect(assessHealth(clusterOf(['n1'])).text).toContain('1 of 1 node is participating')
+    expect(assessHealth(clusterOf(THREE, { down: ['n2', 'n3'] })).text).toContain(
+      '1 of 3 is running, and 2 are needed',
+    )
+  })
+
   it('reports a missing quorum, whether nodes are down, frozen or cut off', () => {
     expect(assessHealth(clusterOf(THREE, { down: ['n2', 'n3'] })).title).toBe('No quorum')
     expect(assessHealth(clusterOf(THREE, { late: ['n2', 'n3'] })).title).toBe('No quorum')
