@@ -13,7 +13,7 @@ import { Incidents } from './incidents.js'
 import { Keys } from './keys.js'
 import { Leases } from './leases.js'
 import { Links } from './links.js'
-import { Login } from './login.js'
+import { Login, LoginDialog } from './login.js'
 import { Nodes } from './nodes.js'
 import { JobsSummary, Problems, Summary, WithCode } from './summary.js'
 import { escapeSingleLine } from './table-parts.js'
@@ -93,12 +93,12 @@ function Body({
 }) {
   const { cluster, samples, problem, needsLogin } = seen
   const { reports, report } = useStaleReports()
-  if (needsLogin) return <Login />
+  if (needsLogin && cluster === null) return <Login />
   if (cluster === null)
     return <p role="status">{problem === '' ? 'Loading …' : <WithCode text={problem} />}</p>
   const isOfNode = cluster.place === undefined
   const tab = isOfNode ? part : '#tables'
-  const staleness = stalenessOf(cluster, problem, reports, tab)
+  const staleness = needsLogin ? null : stalenessOf(cluster, problem, reports, tab)
   // The health is unknown if the page cannot refresh it.
   const verdict = isOfNode && problem === '' ? assessHealth(cluster) : null
   return (
@@ -119,7 +119,13 @@ function Body({
       )}
       {!isOfNode && problem === '' && <JobsSummary tables={cluster.tables} />}
       <FaultBanner cluster={cluster} />
-      <div class={staleness === null ? 'tab' : 'tab outdated'}>
+      {needsLogin && <LoginDialog />}
+      {/* An edit survives an expired login, but the key drops it if another user logs in. */}
+      <div
+        key={cluster.user}
+        hidden={needsLogin}
+        class={staleness === null ? 'tab' : 'tab outdated'}
+      >
         {tab === '#cluster' && (
           <>
             <Problems problems={verdict?.problems ?? []} />

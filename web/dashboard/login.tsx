@@ -1,5 +1,5 @@
 /** The login form. With authentication enabled, the page has the logged-in user's permissions. */
-import { useState } from 'preact/hooks'
+import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { Panel } from '../shared/components.js'
 import { logIn } from './api.js'
 import { refreshViews } from './use-polled.js'
@@ -43,5 +43,24 @@ export function Login() {
         </button>
       </form>
     </Panel>
+  )
+}
+
+/** Asks for a login on a page that is in use. It is modal, since a row's dialog may be open. */
+export function LoginDialog() {
+  const dialog = useRef<HTMLDialogElement>(null)
+  const show = () => dialog.current?.showModal()
+  useLayoutEffect(show, [])
+  return (
+    <dialog
+      ref={dialog}
+      class="login-dialog"
+      aria-label="Log in"
+      // Escape could close the row's dialog too, and discard its edit.
+      onKeyDown={(event) => event.key === 'Escape' && event.preventDefault()}
+      onClose={show}
+    >
+      <Login />
+    </dialog>
   )
 }

@@ -3,6 +3,7 @@ import { X509Certificate } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import type { Browser, Page } from 'playwright-core'
 import { EtcdClient } from 'quorate/client'
+import { openTables, table } from 'quorate/tables'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import type { LocalCluster } from '../../../src/cli/local/cluster.js'
 import { FAULT_TTL_MS } from '../../../src/replica/dashboard-answers.js'
@@ -59,6 +60,40 @@ it("shows a limited user its name and only its own leases, and none of root's af
   await expectMessage(page, ANN)
   await expectMessage(page, 'You see only the leases whose keys you may read.')
   expect(await leases()).toEqual(['mine/a'])
+})
+
+it('keeps an edit when the login expires, but not for another user', async () => {
+  const cluster = await startCluster({ ...WRITE, nodes: 1 })
+  await enableUsers(cluster, 'ann')
+  const { endpoints } = cluster
+  const user = { name: 'root', password: 'secret' }
+  const db = openTables({ endpoints, user }, { notes: table<string>() }, { prefix: 'mine/' })
+  onTestFinished(() => db.close())
+  await db.write(({ notes }) => notes.set('a', 'old'))
+  const url = `http://${cluster.endpoint('n1')}/#tables?name=notes&prefix=mine/`
+  const { page } = await openDashboard(browser, url)
+  const editAndExpire = async (text: string) => {
+    await button(page, 'a').click()
+    await page.locator('textarea').fill(text)
+    // A new password invalidates the user's tokens, even if it is the same.
+    const change = ['user', 'passwd', 'ann', '--interactive=false', '--user', 'root:secret']
+    const ran = await quorate([...change, '--endpoints', endpoints.join()], { input: 'secret\n' })
+    expect(ran.code, ran.stderr).toBe(0)
+    await expectMessage(page, 'Authentication is enabled.')
+    expect(await page.locator('textarea').isVisible()).toBe(false)
+  }
+  await logIn(page, 'ann')
+  await editAndExpire('"mine"')
+  await page.keyboard.press('Escape')
+  await page.keyboard.press('Escape')
+  await logIn(page, 'ann')
+  await button(page, 'Save').click()
+  await expect.poll(() => db.read(({ notes }) => notes.get('a')), POLL).toBe('mine')
+
+  await editAndExpire('"private"')
+  await logIn(page, 'root')
+  await page.locator('.user', { hasText: 'root' }).waitFor()
+  expect(await page.locator('textarea').count()).toBe(0)
 })
 
 it("edits keys over TLS with the permissions of a client certificate's user", async () => {
