@@ -94,6 +94,27 @@ describe('the tables of a program that runs', () => {
     expect(await db.read(({ mail }) => mail.counts())).toMatchObject({ waiting: 1, dead: 0 })
   })
 
+  it('report that a cancelled job had started', async () => {
+    const { db, tables } = await program()
+    const end = new AbortController()
+    await db.write(({ mail }) => {
+      for (const id of ['a', 'b']) mail.add('', { id })
+      mail.add('', { id: 'later', at: new Date('2100-01-01') })
+    })
+    db.work('mail', () => once(end.signal, 'abort'), { concurrency: 2 })
+    try {
+      await expect.poll(() => db.read(({ mail }) => mail.counts())).toMatchObject({ running: 2 })
+      expect(await tables('cancel', 'mail', 'later')).toMatchObject({ code: 0, stderr: '' })
+      for (const args of [['a'], ['--all', '--running']])
+        expect(await tables('cancel', 'mail', ...args)).toMatchObject({
+          stdout: 'Cancelled 1 job\n',
+          stderr: expect.stringContaining('may still run to its end'),
+        })
+    } finally {
+      end.abort()
+    }
+  })
+
   it('get nothing of a file with a bad line or without its end, and of stdin the lines before', async () => {
     const { db, dataDir, tables } = await program()
     const file = newPath('rows.jsonl')

@@ -18,6 +18,7 @@ import {
 } from './session.js'
 
 const PAGE_LENGTH = 200
+const STILL_RUNNING = 'a running handler is signalled to abort, but may still run to its end'
 
 interface JobFlags extends TablesFlags, Partial<Record<JobState, boolean>> {
   /** The maximum number of jobs to list for each state. 0 lists all. */
@@ -114,16 +115,15 @@ export function cancel(flags: JobFlags, queue: string, ids: readonly string[]): 
   return withTables(flags, async (session) => {
     const { tables, call } = session
     requireKnown(session, queue, 'queue')
+    const cancelOne = async (id: string) => {
+      const { existed, wasRunning } = await tables.cancel(queue, id, { ...call, state: states[0] })
+      if (wasRunning) note(`${shownId(id)} had started: ${STILL_RUNNING}`)
+      return existed
+    }
     if (flags.all !== true)
-      return forEach(
-        flags,
-        'Cancelled',
-        ids,
-        (id) => tables.cancel(queue, id, { ...call, state: states[0] }),
-        `${queue} has no such job`,
-      )
+      return forEach(flags, 'Cancelled', ids, cancelOne, `${queue} has no such job`)
     const progress = workProgress('jobs', countIn(session, queue, states))
-    let count = 0
+    let [count, hadRunning] = [0, false]
     try {
       for (const state of states) {
         const before = count
@@ -131,11 +131,13 @@ export function cancel(flags: JobFlags, queue: string, ids: readonly string[]): 
           ...call,
           onProgress: (done) => progress.update(before + done),
         })
+        hadRunning ||= state === 'running' && count > before
       }
     } finally {
       progress.stop()
     }
     report(flags, 'Cancelled', count)
+    if (hadRunning) note(STILL_RUNNING)
   })
 }
 

@@ -15,9 +15,14 @@ import type { Transaction } from '../../tables/engine/transaction.js'
 import { spansOfQueue } from '../../tables/format/job-states.js'
 import { dataOf, parseJob } from '../../tables/format/jobs.js'
 import { deadPathOf, dueFolderOf, pathOf, spanAfter } from '../../tables/format/paths.js'
-import { dateOf, parseTimer, timerOf } from '../../tables/format/timers.js'
+import { parseTimer, timerOf } from '../../tables/format/timers.js'
 import { retryJob } from '../../tables/jobs/queue.js'
-import { type Inspector, rejectWrongKind, requireName } from '../../tables/tools/inspector.js'
+import {
+  type Inspector,
+  isRunningAt,
+  rejectWrongKind,
+  requireName,
+} from '../../tables/tools/inspector.js'
 
 /** A request ends with the batch that reaches either limit. The page then sends the next one. */
 const REQUEST_JOBS_MAX = 500
@@ -49,8 +54,7 @@ export async function changeNamedJobs(
     const text = await transaction.get(state === 'dead' ? deadPathOf(path) : path)
     if (text === undefined) return false
     const job = parseJob(text)
-    const isRunning = job.claim !== undefined && (job.due ?? '') > dateOf(Date.now())
-    if (isRunning !== (state === 'running')) return false
+    if (isRunningAt(job, Date.now()) !== (state === 'running')) return false
     if (fingerprintOf(dataOf(job), job.attempts) !== fingerprint) return false
     return change(action, transaction, path)
   }

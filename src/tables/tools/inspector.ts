@@ -19,7 +19,7 @@ import {
   isSameIndex,
 } from '../format/catalog.js'
 import { spansOfQueue } from '../format/job-states.js'
-import { parseJob } from '../format/jobs.js'
+import { parseJob, type StoredJob } from '../format/jobs.js'
 import {
   deadFolderOf,
   dueFolderOf,
@@ -28,7 +28,7 @@ import {
   type Span,
   startingWith,
 } from '../format/paths.js'
-import { isExpired, parseTimer, timerOf } from '../format/timers.js'
+import { dateOf, isExpired, parseTimer, timerOf } from '../format/timers.js'
 import { listIndexes, setIndexStateAndWait, verifyIndex } from '../indexes/index-calls.js'
 import { IndexMaintainer } from '../indexes/keeper.js'
 import { cronPathOf, listCrons, removeCron } from '../jobs/crons.js'
@@ -124,14 +124,14 @@ export class Inspector {
   }
 
   /**
-   * Removes a job, and returns whether it existed. If a dead job and a newer job have the same id,
-   * `state` selects which one to remove.
+   * Removes a job, and reports whether it existed and was running. If a dead job and a newer job
+   * have the same id, `state` selects which one to remove.
    */
   async cancel(
     queue: string,
     id: string,
     options: CallOptions & { readonly state?: JobState | undefined } = {},
-  ): Promise<boolean> {
+  ): Promise<{ readonly existed: boolean; readonly wasRunning: boolean }> {
     const { state } = options
     const folders = [state !== 'dead' && queue, (state ?? 'dead') === 'dead' && deadFolderOf(queue)]
     const paths = folders.flatMap((folder) => (folder === false ? [] : pathOf(folder, id)))
@@ -142,7 +142,10 @@ export class Inspector {
         rejectWrongKind(transaction, queue, 'table'),
       ])
       for (const path of paths) transaction.set(path, undefined)
-      return texts.some((text) => text !== undefined)
+      return {
+        existed: texts.some((text) => text !== undefined),
+        wasRunning: texts.some((text) => isRunningAt(parseJob(text), this.#engine.now())),
+      }
     }, options)
   }
 
@@ -285,6 +288,11 @@ export class Inspector {
     }
     return done
   }
+}
+
+/** A job with an expired claim is waiting, not running. */
+export function isRunningAt({ claim, due = '' }: StoredJob, now: number): boolean {
+  return claim !== undefined && due > dateOf(now)
 }
 
 export function requireName(name: string): string {

@@ -246,7 +246,7 @@ describe('jobs', () => {
   it('keep the newer job of an id whose dead one is cancelled', async () => {
     const { tables, db, counts } = await withJobs()
     await db.write(({ mail }) => mail.add(1, { id: 'dead0' }))
-    expect(await tables.cancel('mail', 'dead0', { state: 'dead' })).toBe(true)
+    expect(await tables.cancel('mail', 'dead0', { state: 'dead' })).toMatchObject({ existed: true })
     expect(await counts()).toEqual({ ...before, waiting: 3, dead: 1 })
     await db.write(({ notes }) => notes.set('a', 'x'))
     await expect(tables.cancel('notes', 'a')).rejects.toThrow('this is a table')
