@@ -48,7 +48,7 @@ interface Status<Value> {
 
 export function SaveForm<Value>(props: Props<Value>) {
   const { target, name, opened, edited, compared, merge, mayWrite = () => true } = props
-  const { status, isBusy, act, write, setStatus } = useSaving(props)
+  const { status, isBusy, act, write, setStatus, onInput } = useSaving(props)
   const footer = useRef<HTMLDivElement>(null)
   useLeaveGuard(props.isEdited)
   useLayoutEffect(() => {
@@ -80,6 +80,7 @@ export function SaveForm<Value>(props: Props<Value>) {
   return (
     <form
       class="editor"
+      onInput={onInput}
       onSubmit={(event) => {
         event.preventDefault()
         save(opened)
@@ -138,7 +139,7 @@ function useSaving<Value>({ target, onDone }: Props<Value>) {
   const [status, setStatus] = useState<Status<Value>>({ text: '' })
   const [isBusy, setIsBusy] = useState(false)
   // Use a ref too, because a second submit may come before the next render.
-  const state = useRef({ isBusy: false, isOpen: true }).current
+  const state = useRef({ isBusy: false, isOpen: true, hasUnsentInput: false }).current
   useEffect(
     () => () => {
       state.isOpen = false
@@ -152,6 +153,9 @@ function useSaving<Value>({ target, onDone }: Props<Value>) {
     refreshViews()
     if (outcome.type === 'Conflict')
       setStatus({ text, conflict: { current: outcome.current, isDelete: sent.value === null } })
+    // Closing the editor would discard what the user typed while the write was in flight.
+    else if (state.hasUnsentInput && sent.value !== null)
+      setStatus({ text: `The ${target.noun} was saved, but without what you have typed since.` })
     // A late response must not close an editor that the user has opened since.
     else if (state.isOpen) onDone(text)
   }
@@ -183,6 +187,7 @@ function useSaving<Value>({ target, onDone }: Props<Value>) {
   const act = async (action: () => Promise<void>) => {
     if (state.isBusy) return
     state.isBusy = true
+    state.hasUnsentInput = false
     setIsBusy(true)
     await action().catch((error: unknown) =>
       setStatus({ text: `Nothing was changed: ${messageOf(error)}.` }),
@@ -190,5 +195,8 @@ function useSaving<Value>({ target, onDone }: Props<Value>) {
     state.isBusy = false
     setIsBusy(false)
   }
-  return { status, isBusy, act, write, setStatus }
+  const onInput = () => {
+    state.hasUnsentInput = true
+  }
+  return { status, isBusy, act, write, setStatus, onInput }
 }

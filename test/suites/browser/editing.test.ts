@@ -176,6 +176,17 @@ describe.each([
     await expect.poll(() => get('f'), POLL).toBe('mine')
   })
 
+  it('keeps what is typed while a save is in flight', async () => {
+    const page = await edit('h')
+    await loseNext(page, path, 'response', () => replaceIn(page, 'mine', 'later'))
+    await button(page, 'Save').click()
+    await expectMessage(page, `The ${noun} was saved, but without what you have typed since.`)
+    expect(await get('h')).toBe('mine')
+    await button(page, 'Save').click()
+    await button(page, 'Overwrite').click()
+    await expect.poll(() => get('h'), POLL).toBe('later')
+  })
+
   it('asks before Back discards an edit', async () => {
     await set('g', 'old')
     const { page } = await open('g')
