@@ -7,6 +7,8 @@ let token: string | null = null
 const KEY = encodeURIComponent(new URLSearchParams(location.search).get('key') ?? '1')
 /** Longer than the node's own timeout of 5 s, so that the node can report a cause. */
 const TIMEOUT_MS = 8_000
+/** `fetch` reports no upload progress, so a request gets the time to be sent at this rate. */
+const UPLOAD_BYTES_PER_MS_MIN = 20
 
 export const NO_RESPONSE = `the ${KEY === '1' ? 'node' : 'command'} does not respond`
 
@@ -43,7 +45,7 @@ export function isLoggedIn(): boolean {
 
 export interface RequestOptions {
   readonly signal?: AbortSignal | undefined
-  /** Includes the time for the response's body. */
+  /** The longest silence. A large response may take longer, as long as data keeps arriving. */
   readonly timeoutMs?: number
 }
 
@@ -53,23 +55,45 @@ export async function post<Answer>(
   fields: Readonly<Record<string, unknown>> = {},
   { signal, timeoutMs = TIMEOUT_MS }: RequestOptions = {},
 ): Promise<Answer> {
-  const timeout = AbortSignal.timeout(timeoutMs)
+  const body = JSON.stringify(fields)
+  const timeout = new AbortController()
+  let timer: ReturnType<typeof setTimeout> | undefined
+  const restartTimer = (ms = timeoutMs) => {
+    clearTimeout(timer)
+    timer = setTimeout(() => timeout.abort(), ms)
+  }
   const noResponse = (): never => {
     throw new ApiError(NO_RESPONSE, UNAVAILABLE)
   }
-  const response = await fetch(`dashboard/${path}`, {
-    method: 'POST',
-    headers: {
-      'Content-Type': 'application/json',
-      'X-Quorate-Dashboard': KEY,
-      ...(token === null ? {} : { Authorization: token }),
+  restartTimer(timeoutMs + body.length / UPLOAD_BYTES_PER_MS_MIN)
+  try {
+    const response = await fetch(`dashboard/${path}`, {
+      method: 'POST',
+      headers: {
+        'Content-Type': 'application/json',
+        'X-Quorate-Dashboard': KEY,
+        ...(token === null ? {} : { Authorization: token }),
+      },
+      body,
+      signal: signal === undefined ? timeout.signal : AbortSignal.any([signal, timeout.signal]),
+    }).catch(noResponse)
+    const reading = readJson(response, restartTimer)
+    if (response.ok) return await reading.catch(noResponse)
+    const { message, code } = await reading.catch(() => ({}))
+    throw new ApiError(message ?? `HTTP status ${response.status}`, code ?? UNAVAILABLE)
+  } finally {
+    clearTimeout(timer)
+  }
+}
+
+function readJson({ body }: Response, onChunk: () => void) {
+  const watched = new TransformStream<Uint8Array, Uint8Array>({
+    transform(chunk, output) {
+      onChunk()
+      output.enqueue(chunk)
     },
-    body: JSON.stringify(fields),
-    signal: signal === undefined ? timeout : AbortSignal.any([signal, timeout]),
-  }).catch(noResponse)
-  if (response.ok) return response.json().catch(noResponse)
-  const { message, code } = await response.json().catch(() => ({}))
-  throw new ApiError(message ?? `HTTP status ${response.status}`, code ?? UNAVAILABLE)
+  })
+  return new Response(body?.pipeThrough(watched)).json()
 }
 
 export function isOutcomeUnknown(error: unknown): boolean {
