@@ -51,7 +51,7 @@ function Page({ onLogOut }: { onLogOut: () => void }) {
   const seen = useCluster()
   const { part, address } = useAddress()
   const place = seen.cluster?.place
-  const user = seen.needsLogin ? '' : (seen.cluster?.user ?? '')
+  const user = seen.isUserUnknown ? '' : (seen.cluster?.user ?? '')
   // Hide the key-value tabs if the cluster runs a custom state machine, which has no keys.
   const hasKeys = seen.cluster?.hasKeys !== false
   return (
@@ -123,7 +123,7 @@ function Body({
       {/* An edit survives an expired login, but the key drops it if another user logs in. */}
       <div
         key={cluster.user}
-        hidden={needsLogin}
+        hidden={seen.isUserUnknown}
         class={staleness === null ? 'tab' : 'tab outdated'}
       >
         {tab === '#cluster' && (

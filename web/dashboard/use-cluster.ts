@@ -1,4 +1,5 @@
 /** Polls the node for the cluster's state once per second while the page is visible. */
+import { useRef } from 'preact/hooks'
 import type { ClusterAnswer, Sample } from '../../src/replica/dashboard-answers.js'
 import { ApiError, post } from './api.js'
 import { usePolledRead } from './use-polled.js'
@@ -15,6 +16,8 @@ export interface ClusterPollState {
   /** The last request's error, or '' if it succeeded. */
   readonly problem: string
   readonly needsLogin: boolean
+  /** True from a rejected login until the next response. Another user may have logged in since. */
+  readonly isUserUnknown: boolean
 }
 
 interface History {
@@ -26,7 +29,10 @@ export function useCluster(): ClusterPollState {
   const { answer, error } = usePolledRead('cluster', readCluster)
   const { cluster = null, samples = [] } = answer ?? {}
   const needsLogin = error instanceof ApiError && LOGIN_CODES.includes(error.code)
-  return { cluster, samples, problem: error?.message ?? '', needsLogin }
+  const wasRejected = useRef(false)
+  const isUserUnknown = needsLogin || (wasRejected.current && error !== null)
+  wasRejected.current = isUserUnknown
+  return { cluster, samples, problem: error?.message ?? '', needsLogin, isUserUnknown }
 }
 
 async function readCluster(signal: AbortSignal, last: History | null): Promise<History> {

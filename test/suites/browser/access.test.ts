@@ -1,7 +1,7 @@
 /** The dashboard with authentication: a limited user, a client certificate, and an isolated node. */
 import { X509Certificate } from 'node:crypto'
 import { readFileSync } from 'node:fs'
-import type { Browser, Page } from 'playwright-core'
+import type { Browser, Page, Request } from 'playwright-core'
 import { EtcdClient } from 'quorate/client'
 import { openTables, table } from 'quorate/tables'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
@@ -82,6 +82,7 @@ it('keeps an edit when the login expires, but not for another user', async () =>
     await expectMessage(page, 'Authentication is enabled.')
     expect(await page.locator('textarea').isVisible()).toBe(false)
   }
+  const isClusterPoll = (request: Request) => request.url().endsWith('/cluster')
   await logIn(page, 'ann')
   await editAndExpire('"mine"')
   await page.keyboard.press('Escape')
@@ -91,7 +92,12 @@ it('keeps an edit when the login expires, but not for another user', async () =>
   await expect.poll(() => db.read(({ notes }) => notes.get('a')), POLL).toBe('mine')
 
   await editAndExpire('"private"')
+  // Until a poll succeeds, the page does not know who has logged in.
+  await page.route('**/dashboard/cluster', (route) => route.abort('connectionreset'))
   await logIn(page, 'root')
+  for (const _ of [1, 2]) await page.waitForEvent('requestfailed', isClusterPoll)
+  expect(await page.locator('textarea').isVisible()).toBe(false)
+  await page.unroute('**/dashboard/cluster')
   await page.locator('.user', { hasText: 'root' }).waitFor()
   expect(await page.locator('textarea').count()).toBe(0)
 })
