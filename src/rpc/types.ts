@@ -182,6 +182,8 @@ export interface ServerStream<In, Out> extends MessageStream<In, Out> {
   fail(error: RpcError): void
   /** Reports a rejected request while the stream continues. Set by the audit log. */
   readonly refused?: (error: RpcError) => void
+  /** Fails the stream and returns false, unless its user may read these keys (stream-access.ts). */
+  readonly confirmRead?: ((range: { key: string; end: string }) => boolean) | undefined
   /**
    * Like `write`, for a message whose memory is reserved. The stream releases the reservation when
    * the message is sent or dropped, or if others wait for it for too long. Only over gRPC.

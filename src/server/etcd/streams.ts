@@ -23,6 +23,7 @@ export function wrapStream<In, Out>(
     end: () => stream.end(),
     fail: (error) => stream.fail(error),
     refused: (error) => stream.refused?.(error),
+    confirmRead: stream.confirmRead,
     ...changes,
   }
 }

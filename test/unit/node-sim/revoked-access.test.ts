@@ -114,6 +114,30 @@ it('Observe ends instead of reporting a later value', () =>
     expect(seen).toEqual(['before', Code.UNAVAILABLE])
   }))
 
+it('Observe ends after the loss of a permission that its member learned of late', () =>
+  played({ tokens: 'simple' }, async (scene) => {
+    const { cluster, leader, follower } = scene
+    await withUser(scene)
+    const root = new EtcdClient({ ...scene.options(), endpoints: [leader.endpoint] })
+    await root.put('key', 'logged in')
+    const { channel, options } = await rawLogin(scene)
+    cluster.network.cut(leader.machine, follower.machine)
+    await root.roleGrantPermission('app', { permType: 0, ...rangeOf('more') })
+    const stream = channel.stream(etcdElection.observe, options)
+    const seen: unknown[] = []
+    stream.onMessage(({ kv }) => seen.push(`${Buffer.from(kv!.value)}`))
+    stream.onClose((error) => seen.push(error?.code))
+    stream.write({ name: Buffer.from('more/election') })
+    await sleep(10)
+    cluster.network.heal()
+    await sleep(3_000)
+    expect(seen).toEqual([])
+    await root.roleRevokePermission('app', rangeOf('more'))
+    await root.election('more/election').campaign('after')
+    await sleep(100)
+    expect(seen).toEqual([Code.UNAVAILABLE])
+  }))
+
 it('waiting locks are denied, and the next user gets the lock', () =>
   played({ tokens: 'simple' }, async (scene) => {
     const { root, app } = await withUser(scene)

@@ -45,14 +45,16 @@ export function observe(
     if (asked) return
     asked = true
     const keys = new Keyspace(parts, detachedCall(call))
-    run({ ...parts, keys, reader, tell }, prefixOf(name), closed.signal).catch((error: unknown) => {
+    const { confirmRead } = stream
+    const own = { ...parts, keys, reader, tell, confirmRead }
+    run(own, prefixOf(name), closed.signal).catch((error: unknown) => {
       if (!(error instanceof RpcError)) throw error
       stream.fail(error)
     })
   })
 }
 
-interface Parts extends LockParts {
+interface Parts extends LockParts, Pick<ServerStream<unknown, unknown>, 'confirmRead'> {
   readonly keys: Keyspace
   readonly reader: Reader
   readonly tell: (kv: KeyValue, revision: number) => void
@@ -69,6 +71,11 @@ async function run(parts: Parts, prefix: Uint8Array, closed: AbortSignal): Promi
   while (!closed.aborted) {
     let { kv, revision } = await keys.first(prefix)
     const range = { key: latin1Decode(prefix), end: `${latin1Decode(prefix).slice(0, -1)}0` }
+    // The read may have used a permission that the stream's last check has not seen:
+    // 1. The request arrives at a member that lags behind a grant, and the read catches up.
+    // 2. There is no leader, so nothing is sent. The permission is revoked.
+    // 3. A candidate appears. The access equals that at the last check, so its value is sent.
+    if (parts.confirmRead?.(range) === false) return
     if (kv === null) {
       // Wait for the first candidate. Report its first value, even if that is outdated by now.
       await changes(parts, range, revision + 1, closed, (version) => {

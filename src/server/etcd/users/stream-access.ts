@@ -2,8 +2,9 @@
  * Ends a stream when its user loses access. Clients then open it again, so permissions need to be
  * checked only when a watch is created.
  */
-import { keepsReads, type Rights } from '../../../machine/auth/rights.js'
+import { allows, keepsReads, type Rights } from '../../../machine/auth/rights.js'
 import type { KvMachine } from '../../../machine/kv/kv-machine.js'
+import type { KeyRange } from '../../../machine/kv/store.js'
 import { Code, RpcError } from '../../../rpc/status.js'
 import type { ServerStream } from '../../../rpc/types.js'
 import { wrapStream } from '../streams.js'
@@ -52,6 +53,13 @@ export class StreamAccess {
     return false
   }
 
+  /** Whether no access is lost, and the user may read the range now. */
+  covers(range: KeyRange): boolean {
+    if (this.isLost()) return false
+    const access = this.#auth.enabled ? this.#access : null
+    return access === null || allows(access.rights, 'read', range)
+  }
+
   #current(): UserAccess | null {
     if (this.#name === null) return null
     const [user, rights] = [this.#auth.user(this.#name), this.#auth.rightsOf(this.#name)]
@@ -70,12 +78,13 @@ export function endOnAccessChange<In, Out>(
   stream: ServerStream<In, Out>,
   access: StreamAccess,
 ): ServerStream<In, Out> {
-  const hasEnded = (): boolean => {
-    if (!access.isLost()) return false
-    stream.fail(new RpcError(Code.UNAVAILABLE, ACCESS_CHANGED))
-    return true
+  const failUnless = (isAllowed: boolean): boolean => {
+    if (!isAllowed) stream.fail(new RpcError(Code.UNAVAILABLE, ACCESS_CHANGED))
+    return isAllowed
   }
+  const hasEnded = (): boolean => !failUnless(!access.isLost())
   return wrapStream(stream, {
+    confirmRead: (range) => failUnless(access.covers(range)),
     write: (message) => !hasEnded() && stream.write(message),
     onMessage: (callback) =>
       stream.onMessage((message) => {
