@@ -52,6 +52,8 @@ const NEVER = Number.NEGATIVE_INFINITY
 
 export interface LivenessWaiter {
   readonly requestBytes?: number
+  /** When the call last transferred bytes, possibly on a connection that was replaced since. */
+  readonly progressAt?: number
   /** Creates a function that polls the other members and returns whether the leader changed. */
   readonly lossCheck?: (() => () => boolean) | undefined
   /** Called at most once, when the endpoint is declared unresponsive. */
@@ -167,7 +169,8 @@ export class Liveness {
       if (kind === 'call' && waiters.size > 0)
         for (const other of this.#others(channel))
           if (other.state === 'ready') this.expect(other, kind, since)
-      if (await this.#staysSilent(channel, kind)) this.#declareSilent(channel, waiting)
+      const probedAt = performance.now()
+      if (await this.#staysSilent(channel, kind)) this.#declareSilent(channel, waiting, probedAt)
       if (waiters.size === 0 && waiting.since <= since) break
     }
     waiting.isObserved = false
@@ -211,12 +214,19 @@ export class Liveness {
     return isOpen()
   }
 
-  #declareSilent(channel: Channel, { waiters }: Waiting): void {
+  /**
+   * Notifies the waiters, except those that have made progress since the probe. Otherwise:
+   * 1. An upload fills a slow link. A read behind it times out, and causes a redial.
+   * 2. The handshake of the new connection waits behind the upload, so the channel is silent.
+   * 3. The upload is cancelled, although it still moves on the old connection.
+   */
+  #declareSilent(channel: Channel, { waiters }: Waiting, probedAt: number): void {
     const health = this.#healthOf(channel)
     if (!health.isSilent)
       publish('failure', { endpoint: channel.endpoint, reason: UNRESPONSIVE_REASON })
     health.isSilent = true
     for (const [key, waiter] of waiters) {
+      if ((waiter.progressAt ?? NEVER) > probedAt) continue
       waiters.delete(key)
       waiter.onSilent()
     }

@@ -1,7 +1,9 @@
 /** An endpoint whose proxy has no backend. */
 import { afterEach, expect, it, vi } from 'vitest'
+import { Channels } from '../../../src/client/channels.js'
 import { EtcdClient } from '../../../src/client/index.js'
 import { PROBE } from '../../../src/client/liveness.js'
+import { OpenAttempt, UPLOAD_BYTES_MIN } from '../../../src/client/open-attempt.js'
 import { Code, RpcError } from '../../../src/rpc/status.js'
 import type { CallOptions, Channel } from '../../../src/rpc/types.js'
 
@@ -84,4 +86,25 @@ it('a member that responds to every read late is redialled only once', async () 
   const { client, redials, repeat } = busy(() => after(4_000))
   await repeat(9_000, () => client.get('k'))
   expect(redials).toHaveLength(1)
+})
+
+it('a silent new connection ends no call that still moves on the replaced one', async () => {
+  vi.useFakeTimers()
+  const channelTo = (endpoint: string) => {
+    const unary = () => (endpoint === 'a:1' ? new Promise(() => {}) : after(1))
+    return { endpoint, state: 'ready', heardAt: -1, unary } as unknown as Channel
+  }
+  const channels = new Channels(channelTo, 1_000)
+  channels.liveness.endpoints = () => ['a:1', 'b:1']
+  const [moving, stuck] = [new OpenAttempt('a:1'), new OpenAttempt('a:1')]
+  const ended: string[] = []
+  moving.began(() => {}, UPLOAD_BYTES_MIN)
+  moving.waitAt(channels, () => ended.push('moving'))
+  stuck.waitAt(channels, () => ended.push('stuck'))
+  const upload = setInterval(() => moving.uploaded(), 100)
+  await vi.advanceTimersByTimeAsync(3_000)
+  expect(ended).toEqual(['stuck'])
+  clearInterval(upload)
+  await vi.advanceTimersByTimeAsync(1_500)
+  expect(ended).toEqual(['stuck', 'moving'])
 })
