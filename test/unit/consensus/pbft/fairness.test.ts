@@ -344,6 +344,33 @@ describe('a faulty backup', () => {
     expect(scene.state.waiting.size).toBe(0)
   })
 
+  it('causes none by replacing those small commands with larger ones again', () => {
+    const scene = slowScene({ batchBytesMax: 5_000 })
+    const large = scene.signed(FAULTY_KEY, 5 * T, 4_000)
+    const shortened = (bytes: number) =>
+      large.map((one) => ({ ...one, command: new Uint8Array(bytes) }))
+    scene.forward('n4', 'n1', large)
+    for (const id of ['n2', 'n3']) {
+      scene.forward('n4', id, shortened(400))
+      scene.forward(id, 'n1', shortened(400))
+    }
+    scene.cluster.pass(1)
+    scene.propose(['n1'], shortened(3_999))
+    scene.cluster.pass(T)
+    expect(scene.state.waiting.size).toBe(0)
+  })
+
+  it('causes none with a shorter command whose signatures make it too large for a batch', () => {
+    const scene = slowScene({ batchBytesMax: 5_000 })
+    const large = scene.signed(FAULTY_KEY, 3, 9_000)
+    const twin = { command: new Uint8Array(8_999), manifest: new Uint8Array(4_096) }
+    scene.forward('n4', 'n1', large)
+    scene.propose(['n1'], [{ ...large[2]!, ...twin }])
+    scene.cluster.pass(4 * T)
+    expect(scene.state.view).toBe(0)
+    expect(scene.cluster.timesExecuted(large[2]!)).toBe(1)
+  })
+
   it('causes none with a request that it acknowledges while its peers time it', () => {
     const scene = slowScene({ batchRequestsMax: 1 })
     const [bait, ...backlog] = scene.signed(FAULTY_KEY, 10 * T)
