@@ -6,6 +6,7 @@ import { present } from '../../base/assert.js'
 import { ClientError } from '../../client/errors.js'
 import { PUT } from '../../client/etcd/methods.js'
 import { putRequest } from '../../client/kv.js'
+import { WINDOW_BYTES_MIN } from '../../consensus/send-window.js'
 import { Code } from '../../rpc/status.js'
 import { check } from '../../sim/checkers/violation.js'
 import { attempt, type Cluster } from '../cluster.js'
@@ -24,7 +25,8 @@ const VOTE_BYTES = 32 + 64
 const SETTLED_MS = 6_000
 /**
  * The warm-up also lasts this many values per writer. Detecting an overload takes two round trips,
- * each with up to two values from every writer.
+ * each with up to two values from every writer. A smaller value counts as a minimum admission
+ * window, which every member fills however slow the link is.
  */
 const SETTLED_VALUES = 4
 /** When the load ends, an overloaded cluster has at least this much work queued. */
@@ -89,7 +91,8 @@ export class Overload {
     const [terms, bytesBefore, revision] = [this.#terms(), this.#sentBytes(), this.#revision()]
     const voteBytesBefore = this.#voteBytes()
 
-    const settledMs = Math.max(SETTLED_MS, SETTLED_VALUES * writers.length * this.#valueMs)
+    const windowMs = this.#valueMs * Math.max(1, WINDOW_BYTES_MIN / this.#scene.valueBytes)
+    const settledMs = Math.max(SETTLED_MS, SETTLED_VALUES * writers.length * windowMs)
     const loadMs = forMs + settledMs - SETTLED_MS
     const writes = await this.#offer(writers, loadMs)
     await cluster.sleep(RECOVERY_MS)

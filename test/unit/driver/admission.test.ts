@@ -108,6 +108,21 @@ it.each([2_000, 4_000])('keeps its throughput if its first response took %i ms',
   expect(of('Answer').length).toBeGreaterThan(990)
 })
 
+it('rejects a request that has less time left than the minimum window takes', () => {
+  const { link, submit, run, of } = leader()
+  submit(1)
+  run(TICK_MS)
+  // At one request in 300 ms, the window takes 2 s. The last request's turn comes with 1.7 s left.
+  submit(40, { timeoutMs: 60_000 })
+  submit(1, { timeoutMs: 11_900 })
+  let ticks = 0
+  run(13_000, () => {
+    link.perTick = ++ticks % 15 === 0 ? 1 : 0
+  })
+  expect(of('Overloaded').map(({ seq }) => seq)).toEqual([42])
+  expect(link.sent.has(42)).toBe(false)
+})
+
 it('serves a client beside one that floods', () => {
   const { ended, submit, run } = leader()
   for (let i = 0; i < 20; i++) {
