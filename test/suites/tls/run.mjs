@@ -124,10 +124,13 @@ async function revokedMember(site) {
   await eventually(expectRejected)
   await site.nodes.get('n4').stop('SIGTERM')
   const n4 = site.serve('n4')
+  // The others report the same cause before n4 listens again, so wait for a client's handshake.
+  await eventually(async () => {
+    const ofClient = await site.attempt('alice', `${PUT} --endpoints ${addressOf('n4')}:2379`)
+    assert.match(ofClient.text, /its certificate is revoked/)
+  })
   await eventually(expectRejected)
   assert.doesNotMatch(n4.log, /ready to serve/)
-  const ofClient = await site.attempt('alice', `${PUT} --endpoints ${addressOf('n4')}:2379`)
-  assert.match(ofClient.text, /its certificate is revoked/)
   await site.asAlice('member remove n4')
   await n4.stop('SIGKILL')
 }
