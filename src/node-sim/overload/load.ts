@@ -29,9 +29,14 @@ const SETTLED_MS = 6_000
  * window, which every member fills however slow the link is.
  */
 const SETTLED_VALUES = 4
+/**
+ * A Raft client paces its commands from its first timeout on. Those that it has already sent can
+ * occupy its link for another timeout, so the warm-up also lasts this long after that.
+ */
+const BACKLOG_MS = 6_000
 /** When the load ends, an overloaded cluster has at least this much work queued. */
 const QUEUED_MS = 2_000
-/** Responses arrive in batches of up to one admission window, and at most this far apart. */
+/** Responses arrive in batches of up to one admission window, this far apart or one slow value. */
 const BATCH_MS_MAX = 1_250
 /** A burst contains this much work, which fits into the request timeout of 5 s. */
 const BURST_MS = 3_000
@@ -63,6 +68,8 @@ export class Overload {
   readonly #scene: OverloadScenario
   /** The time that the slower of link and disk needs for one value. */
   readonly #valueMs: number
+  /** When the warm-up ends, relative to the start of the load. */
+  #settledMs = SETTLED_MS
 
   constructor(
     cluster: Cluster,
@@ -92,16 +99,16 @@ export class Overload {
     const voteBytesBefore = this.#voteBytes()
 
     const windowMs = this.#valueMs * Math.max(1, WINDOW_BYTES_MIN / this.#scene.valueBytes)
-    const settledMs = Math.max(SETTLED_MS, SETTLED_VALUES * writers.length * windowMs)
-    const loadMs = forMs + settledMs - SETTLED_MS
-    const writes = await this.#offer(writers, loadMs)
+    this.#settledMs = Math.max(SETTLED_MS, SETTLED_VALUES * writers.length * windowMs)
+    const measuredMs = forMs - SETTLED_MS
+    const writes = await this.#offer(writers, measuredMs)
     await cluster.sleep(RECOVERY_MS)
     const [sentBytes, committed] = [this.#sentBytes() - bytesBefore, this.#revision() - revision]
     const voteBytes = this.#voteBytes() - voteBytesBefore
     const afterMs = await this.#smallWriteMs(writers)
 
     this.#check('keeps-leader', this.#terms() === terms, `terms ${terms}, then ${this.#terms()}`)
-    this.#checkThroughput(writes, settledMs, loadMs)
+    this.#checkThroughput(writes, measuredMs)
     this.#checkBytes(writes, committed, sentBytes - voteBytes)
     const latencies = `a small write took ${normalMs} ms before the load, and ${afterMs} ms after it`
     this.#check('drains', afterMs <= 2 * normalMs + 200, latencies)
@@ -134,29 +141,36 @@ export class Overload {
   }
 
   /** Starts writes without waiting for responses. Resolves when all have ended. */
-  async #offer(writers: readonly Writer[], forMs: number): Promise<Write[]> {
-    const { world, history } = this.#cluster
-    const { load, valueBytes } = this.#scene
+  async #offer(writers: readonly Writer[], measuredMs: number): Promise<Write[]> {
+    const { world, history, plan } = this.#cluster
+    const { load, valueBytes, target } = this.#scene
     const [value, beganAt] = [new Uint8Array(valueBytes), world.now]
+    let isUnpaced = plan.protocol === 'raft' && target === 'client'
     const write = async ({ put, copies }: Writer): Promise<Write> => {
       const error = await attempt(() => put(value).then(() => null))
       const isShed = error instanceof ClientError && error.kind === 'Overloaded'
       const failure = isShed || error?.code === Code.RESOURCE_EXHAUSTED ? 'rejected' : 'failed'
       if (error === null) history.operations.ok++
       else world.tell(() => `a write ${failure}: ${error.message}`)
-      return { outcome: error === null ? 'written' : failure, copies, endedMs: world.now - beganAt }
+      const endedMs = world.now - beganAt
+      if (error !== null && isUnpaced) {
+        isUnpaced = false
+        this.#settledMs = Math.max(this.#settledMs, endedMs + BACKLOG_MS)
+      }
+      return { outcome: error === null ? 'written' : failure, copies, endedMs }
     }
-    const workMs = load === 'burst' ? BURST_MS : load * forMs
-    const count = Math.max(1, Math.floor(workMs / this.#valueMs))
+    const workMs = (): number =>
+      load === 'burst' ? BURST_MS : load * (this.#settledMs + measuredMs)
     const writes: Promise<Write>[] = []
-    for (let i = 0; i < count; i++) {
+    for (let i = 0; i < Math.max(1, Math.floor(workMs() / this.#valueMs)); i++) {
       writes.push(write(present(writers[i % writers.length])))
       if (load !== 'burst') await this.#cluster.sleep(this.#valueMs / load)
     }
+    isUnpaced = false
     return Promise.all(writes)
   }
 
-  #checkThroughput(writes: readonly Write[], settledMs: number, forMs: number): void {
+  #checkThroughput(writes: readonly Write[], measuredMs: number): void {
     const cluster = this.#cluster
     const { load } = this.#scene
     const count = (outcome: Write['outcome'], among = writes): number =>
@@ -171,8 +185,10 @@ export class Overload {
     }
 
     // Measure from one batch of responses to another, or the edges would decide a whole batch.
-    const fromMs = lastBatchMs(writes, settledMs)
-    const untilMs = lastBatchMs(writes, forMs + QUEUED_MS * Number(load > 1))
+    const batchMs = Math.max(BATCH_MS_MAX, this.#valueMs)
+    const endMs = this.#settledMs + measuredMs + QUEUED_MS * Number(load > 1)
+    const fromMs = lastBatchMs(writes, this.#settledMs, batchMs)
+    const untilMs = lastBatchMs(writes, endMs, batchMs)
     const settled = writes.filter(({ endedMs }) => endedMs > fromMs && endedMs <= untilMs)
     const possible = (untilMs - fromMs) / this.#valueMs
     const written = count('written', settled)
@@ -242,9 +258,9 @@ export class Overload {
 }
 
 /** Returns when a write last succeeded before `atMs`, or `atMs` if that is longer ago than a batch. */
-function lastBatchMs(writes: readonly Write[], atMs: number): number {
+function lastBatchMs(writes: readonly Write[], atMs: number, batchMs: number): number {
   const times = writes.flatMap(({ outcome, endedMs }) =>
-    outcome === 'written' && endedMs <= atMs && endedMs >= atMs - BATCH_MS_MAX ? endedMs : [],
+    outcome === 'written' && endedMs <= atMs && endedMs >= atMs - batchMs ? endedMs : [],
   )
   return times.length === 0 ? atMs : Math.max(...times)
 }

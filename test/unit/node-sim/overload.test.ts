@@ -81,6 +81,8 @@ describe('on a saturated link', { tags: ['slow'] }, () => {
     ['a large retry on a stream does not block it either', 'raft', 118000152],
     ['a Raft client keeps its backlog out of its calls', 'raft', 5100058],
     ['a Raft client keeps its backlog out of its stream', 'raft', 5100068],
+    ['a Raft client regains its throughput after its first backlog', 'raft', 271090294],
+    ['a follower keeps its throughput with values that take seconds', 'raft', 271090148],
     ['a PBFT client keeps its backlog from the backups', 'pbft', 113000025],
     ['backups do not send a busy primary their large requests twice', 'pbft', 118000052],
     ['a broadcast request is not ordered again while it is applied', 'pbft', 118000064],
