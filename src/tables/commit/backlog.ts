@@ -100,8 +100,9 @@ export class WriteLane {
     for (const [at, write] of this.writes.entries()) {
       if (write.isDetached || write.groupKey !== (head[0] ?? write).groupKey) continue
       // Reject writes that are near their deadline. Otherwise a backlogged lane would only ever
-      // execute calls that are about to time out.
-      const isLate = write.call.endsAt - now < Math.min(2 * this.#paceMs, now - write.addedAt)
+      // execute calls that are about to time out. A first attempt needs time for a retry too.
+      const neededMs = (write.conflicts === 0 ? 2 : 1) * this.#paceMs
+      const isLate = write.call.endsAt - now < Math.min(neededMs, now - write.addedAt)
       if (isLate && this.writes.length - at > this.#headLength) {
         error ??= new TablesError('Unavailable', OVERLOADED)
         write.settle({ type: 'Failed', error })

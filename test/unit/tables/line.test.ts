@@ -4,6 +4,7 @@ import { ClientError } from '../../../src/client/index.js'
 import type { TxnRequest } from '../../../src/gen/etcd/api/etcdserverpb/rpc.js'
 import { KV_ERRORS } from '../../../src/machine/kv/errors.js'
 import { mayBypassNoSpace, storesValues } from '../../../src/machine/kv/reserve.js'
+import { PendingWrite, WriteLane } from '../../../src/tables/commit/backlog.js'
 import { queue, type TablesError, type Tx, table } from '../../../src/tables/index.js'
 import { upTo } from '../../support/tables-contract.js'
 import { deferred, isCommit, pass, SharedStore, settle, stopTime } from './support.js'
@@ -325,4 +326,17 @@ describe('a full store', () => {
     await pass(2_000, 500)
     expect([attempts, await store.dump('jobs/')]).toEqual([[1], {}])
   })
+})
+
+it('retries a group after a conflict if it has time for one more attempt', () => {
+  stopTime()
+  const lane = new WriteLane()
+  const call = { endsAt: performance.now() + 350, isOver: false } as never
+  lane.writes = upTo(300).map(() => new PendingWrite(call, increment as never, 'calls', () => {}))
+  lane.head()
+  vi.advanceTimersByTime(100)
+  const group = lane.head()
+  for (const write of group) write.conflicts++
+  vi.advanceTimersByTime(100)
+  expect(lane.head()[0]).toBe(group[0])
 })
