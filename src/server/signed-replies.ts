@@ -131,10 +131,11 @@ export class SignedReplies implements SignedSubmissions {
     return null
   }
 
-  stored(request: Request, hear: ReplySink): boolean {
+  stored(request: Request, hear: ReplySink, reservation: Reservation | null = null): boolean {
     const answer = this.#setup.machine.storedAnswer(request)
     if (answer === null) return false
-    this.#push(request, this.#digest(request), { answer, hear: [hear], waiting: [] })
+    this.#push(request, this.#digest(request), { answer, hear: [hear], waiting: [] }, reservation)
+    this.#releaseLater(reservation)
     return true
   }
 
@@ -200,7 +201,11 @@ export class SignedReplies implements SignedSubmissions {
   reply(request: Request, answer: Uint8Array, reservation: Reservation | null = null): void {
     this.#answered(request, answer, reservation)
     forgetDigest(request)
-    // This runs after the flush, in which the streams take their part of the reservation.
+    this.#releaseLater(reservation)
+  }
+
+  /** Releases after the flush, in which the streams take their part of the reservation. */
+  #releaseLater(reservation: Reservation | null): void {
     if (reservation !== null) this.#setup.later(() => reservation.release())
   }
 

@@ -51,9 +51,9 @@ export interface SignedSubmissions {
   read(request: Request, waiting: ReplyWaiter, declined: () => void): void
   /**
    * Sends the cached reply to a request that was already executed, so that it need not be ordered
-   * again. Returns false if none is cached.
+   * again. Returns false if none is cached. Otherwise it releases the reservation after sending.
    */
-  stored(request: Request, hear: ReplySink): boolean
+  stored(request: Request, hear: ReplySink, reservation?: Reservation | null): boolean
   /** Notifies the caller when exactly this request is applied, unless it is cancelled first. */
   expect(request: Request, waiting: ReplyWaiter): ReplyWait
   /**

@@ -320,7 +320,7 @@ class SubmitStream {
     reservation: Reservation | null,
   ): void {
     const { session, seq } = request
-    if (signed.stored(request, this.#hearOwn)) return reservation?.release()
+    if (signed.stored(request, this.#hearOwn, reservation)) return
     const listens = this.#listening.has(latin1Decode(principalOf(request.auth)))
     const answered = listens ? this.#answered : this.#hooks.answered
     const expected = signed.expect(request, {

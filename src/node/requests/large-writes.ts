@@ -96,6 +96,23 @@ export class LargeWrites {
     return reserving
   }
 
+  /**
+   * Reserves for the retry of an executed command, whose session has stored the response. Without a
+   * reservation, a response above its port's budget could never be sent.
+   */
+  reserveStored(bytes: number, request: Request, sender: Sender, timeoutMs: number): Reserved {
+    if (bytes <= SMALL_RESPONSE_BYTES_MAX) return null
+    const { queue } = this.#parts
+    const { requester, end } = withTimeout(sender, timeoutMs)
+    const job = queue.open(requester)
+    if (queue.tryReserve(job, bytes)) return queue.reservationOf(job)
+    const heldBytes = request.command.length
+    return queue
+      .wait(job, { slot: false, responseBytes: bytes, heldBytes, isExecuted: true })
+      .then(() => queue.reservationOf(job))
+      .finally(end)
+  }
+
   #likelyBytes(command: Command): number {
     const { store, queue } = this.#parts
     return store.space.likelyResponseBytes(command, UNLIKELY_SHARE * queue.responseBytesMax)

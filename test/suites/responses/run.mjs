@@ -178,12 +178,31 @@ CASES.set(`Client: a read and a write of ${RESPONSE} MiB`, async (trial) => {
     client.close()
   }
 })
+// Single keys are not reserved in advance, and these exceed the budget of a port.
+for (const protocol of ['raft', 'pbft'])
+  for (const transport of protocol === 'raft' ? ['unary', 'stream'] : ['stream'])
+    CASES.set(
+      `Client: an unexpected response of 150 MiB, ${protocol}, ${transport}`,
+      async (trial) => {
+        const client = trial.cluster.newClient({ commandTimeoutMs: 60_000, transport })
+        try {
+          await client.put('large', Buffer.alloc(1.25 * MIB))
+          const success = [op.put('written', ''), ...Array(120).fill(op.get('large'))]
+          const { responses } = await client.txn({ compare: [], success, failure: [] })
+          equal(responses.at(-1).response.value.kvs[0].value.length, 1.25 * MIB)
+          equal((await client.range('written')).kvs[0].version, 1)
+        } finally {
+          client.close()
+        }
+      },
+    )
 
 let failures = 0
 for (const [name, run] of CASES) {
   if (!name.includes(process.argv[2] ?? '')) continue
   const flags = ['--election-timeout', '10000']
-  const cluster = await LocalCluster.start({ nodes: 1, execArgv, flags, waitMsMax: TIMEOUT_MS })
+  const members = name.includes('pbft') ? { protocol: 'pbft', nodes: 4 } : { nodes: 1 }
+  const cluster = await LocalCluster.start({ ...members, execArgv, flags, waitMsMax: TIMEOUT_MS })
   const trial = new Trial(cluster)
   try {
     await run(trial)

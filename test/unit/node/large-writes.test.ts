@@ -49,6 +49,19 @@ it('reserves for a transaction that only reads, which `Client` sends through the
   expect(queue.reservedBytes / 1e6).toBeCloseTo(4)
 })
 
+it('reserves the stored response of a retry, after the responses before it', async () => {
+  const { queue, writes } = rig()
+  const request = { session: 1, seq: 1, ackedThrough: 0, command: new Uint8Array(1) }
+  const retry = (bytes: number) => writes.reserveStored(bytes, request, new TestCaller(), 5_000)
+  expect(retry(1_000)).toBeNull()
+  const first = retry(9e6) as Reservation
+  const second = retry(8e6)
+  expect(queue.reservedBytes).toBe(9e6)
+  first.release()
+  await second
+  expect(queue.reservedBytes).toBe(8e6)
+})
+
 it('samples few keys of a small range', () => {
   const { store, put } = rig()
   for (let i = 0; i < 128; i++) put({ key: `list/${1_000 + i}`, value: 'x'.repeat(1_000) })
