@@ -12,6 +12,7 @@ import { archiveFlags, upgradeArchived } from './archive.mjs'
 import { upgradeHealed } from './auto-join.mjs'
 import { upgradeEmbedded } from './embedded.mjs'
 import { forceUnfinished } from './forced.mjs'
+import { upgradeFullSession } from './full-session.mjs'
 import { buildLastRelease } from './last-release.mjs'
 import { addAfterUpgrade } from './new-members.mjs'
 import { FINISHED } from './rolling.mjs'
@@ -29,6 +30,7 @@ const CASES = [
   { name: 'new-members', work: addAfterUpgrade },
   { name: 'forced', work: forceUnfinished, protocols: ['raft'] },
   { name: 'users', work: upgradeWithUsers },
+  { name: 'full-session', work: upgradeFullSession, protocols: ['pbft'] },
   { name: 'embedded', work: upgradeEmbedded },
   { name: 'tables', work: upgradeTables },
   { name: 'archive', work: upgradeArchived, flagsOf: archiveFlags },
