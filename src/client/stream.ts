@@ -120,7 +120,7 @@ export class CommandStream {
     const observer = {
       began: () => {},
       received: () => this.#onBytes(),
-      uploaded: () => this.#activity.note(),
+      uploaded: () => this.#onUploaded(),
     }
     const stream = this.#channel.stream(SUBMIT_COMMANDS, { observer })
     this.#heard = false
@@ -160,6 +160,17 @@ export class CommandStream {
     this.#progressAt = at + PROGRESS_INTERVAL_MS
     for (const ofSession of this.#waiting.values())
       for (const { observer } of ofSession.values()) observer?.received()
+  }
+
+  /**
+   * Reports an upload on a replaced connection as progress, since the failure detector sees only the
+   * new one. Not before: a stream in use may upload later commands forever.
+   */
+  #onUploaded(): void {
+    this.#activity.note()
+    if (!this.#activity.isAwaited) return
+    for (const ofSession of this.#waiting.values())
+      for (const { observer } of ofSession.values()) observer?.uploaded?.()
   }
 
   #onClosed(error: RpcError | null): void {

@@ -1,5 +1,6 @@
 /** An endpoint whose proxy has no backend. */
 import { afterEach, expect, it, vi } from 'vitest'
+import { Attempts } from '../../../src/client/attempts.js'
 import { Channels } from '../../../src/client/channels.js'
 import { EtcdClient } from '../../../src/client/index.js'
 import { PROBE } from '../../../src/client/liveness.js'
@@ -107,4 +108,36 @@ it('a silent new connection ends no call that still moves on the replaced one', 
   clearInterval(upload)
   await vi.advanceTimersByTimeAsync(1_500)
   expect(ended).toEqual(['stuck', 'moving'])
+})
+
+it('a silent new connection ends no command whose replaced stream still uploads', async () => {
+  vi.useFakeTimers()
+  let observer: CallOptions['observer']
+  const stream = (_: unknown, options: CallOptions) => {
+    observer = options.observer
+    return new Proxy({}, { get: () => () => true })
+  }
+  const channelTo = (endpoint: string) => {
+    const unary = () => (endpoint === 'a:1' ? new Promise(() => {}) : after(1))
+    const redial = () => {}
+    return { endpoint, state: 'ready', heardAt: -1, unary, stream, redial } as unknown as Channel
+  }
+  const channels = new Channels(channelTo, 1_000)
+  channels.liveness.endpoints = () => ['a:1', 'b:1']
+  const [attempt, onSilent] = [new OpenAttempt('a:1'), vi.fn()]
+  const command = new Uint8Array(UPLOAD_BYTES_MIN)
+  const request = { session: 1, seq: 1, ackedThrough: 0, command }
+  const options = { timeoutMs: 60_000, observer: attempt }
+  new Attempts(channels, 'stream').command('a:1', request, options, () => {})
+  attempt.waitAt(channels, onSilent)
+  const upload = setInterval(() => observer?.uploaded?.(), 100)
+  await vi.advanceTimersByTimeAsync(150)
+  // A stream in use may be uploading later commands, which must not delay a retry.
+  expect(attempt.hasProgress(1_000)).toBe(false)
+  channels.outages.redial(channels.to('a:1'))
+  await vi.advanceTimersByTimeAsync(3_000)
+  expect(onSilent).not.toHaveBeenCalled()
+  clearInterval(upload)
+  await vi.advanceTimersByTimeAsync(1_500)
+  expect(onSilent).toHaveBeenCalledOnce()
 })
