@@ -34,7 +34,7 @@ export function cliPage() {
     '# Commands',
     '<!-- Written by `npm run gen` from src/cli/program. -->',
     paragraph(`Each command prints its part of this page with \`--help\`, and \`quorate --version\` prints the version.
-      All commands share their [exit codes](../operating.md#exit-codes). A flag with a † can also be set in the environment:
+      All commands share their [exit codes](lifecycle.md#exit-codes). A flag with a † can also be set in the environment:
       \`--dial-timeout\` as \`QUORATE_DIAL_TIMEOUT\`.`),
     table(
       ['command', 'purpose'],

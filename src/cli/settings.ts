@@ -147,14 +147,14 @@ export const SETTINGS = {
     option: 'firstStart',
     help: 'whether a new Raft cluster waits for all initial members or for a majority',
     shown: 'all; majority in bin/etcd',
-    page: 'first-start.md',
+    page: 'reference/membership.md#a-static-member-list',
   },
   'join-token-file': {
     read: file,
     argument: 'file',
     option: 'joinToken',
     help: 'for a new member: file with the token that `quorate member add` printed; or set QUORATE_JOIN_TOKEN',
-    page: 'members.md#join-tokens',
+    page: 'reference/membership.md#join-tokens',
   },
   'force-new-cluster': {
     read: flag,
@@ -214,7 +214,7 @@ export const SETTINGS = {
     read: text('a domain'),
     argument: 'domain',
     help: 'domain whose SRV records list the initial members',
-    page: 'first-start.md#discovery',
+    page: 'reference/membership.md#discovery',
   },
   'discovery-srv-name': {
     read: text('a name'),
@@ -402,7 +402,7 @@ export const SETTINGS = {
     option: 'protocol',
     help: 'consensus protocol: raft or pbft',
     default: 'raft',
-    page: 'four-parties.md',
+    page: 'pbft.md',
   },
   'cluster-file': {
     read: file,
@@ -487,7 +487,7 @@ export const SETTINGS = {
     option: 'leaderPriority',
     help: 'Raft: 0 to 1000; the leader transfers leadership to a healthy voter with a higher priority',
     default: 0,
-    page: 'failover.md#leader-priorities',
+    page: 'members.md#leader-priorities',
   },
   'snapshot-count': {
     read: wholeNumber(1, 100_000_000, 'entries'),
@@ -665,7 +665,7 @@ export const SETTINGS = {
     option: 'dashboard',
     help: 'access level of the dashboard on the client port: off, read or write',
     default: DEFAULT_DASHBOARD,
-    page: 'dashboard.md',
+    page: 'incidents.md#the-dashboard',
   },
   'enable-fault-injection': {
     read: flag,

@@ -2,7 +2,7 @@
  * Bootstraps a Raft cluster from a majority. Some members start late. Processes with empty disks
  * use a member's name: they replace it, run beside it, or have another cluster's token.
  *
- * One schedule is excluded, as it is indistinguishable from a new cluster (docs/first-start.md):
+ * One schedule is excluded, as it is indistinguishable from a new cluster (docs/reference/membership.md):
  * processes without the member list are never a majority while faults may isolate them.
  */
 import { shuffled } from '../base/random.js'

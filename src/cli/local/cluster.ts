@@ -54,7 +54,7 @@ export interface LocalOptions extends ProgramOptions {
   /** PBFT: keys supplied by the caller. Default: new keys in `root`, as with `quorate dev`. */
   readonly keys?: { readonly clusterFile: string; readonly flags: (name: string) => string[] }
   /**
-   * PBFT: the setup of docs/four-parties.md. No replica has a client's key, and authentication is
+   * PBFT: the setup of docs/pbft.md. No replica has a client's key, and authentication is
    * enabled. This cluster's clients sign as `root`; `app` and `other` have no permissions.
    */
   readonly parties?: boolean
