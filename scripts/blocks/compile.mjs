@@ -15,7 +15,7 @@ const CONTEXT = read(CONTEXT_FILE)
 const SUITES = {
   'README.md': ({ file }) => file !== undefined,
   'docs/tutorial.md': ({ file }) => file !== undefined,
-  'docs/four-parties.md': () => true,
+  'docs/pbft.md': () => true,
   'docs/library/define-machine.md': ({ text }) => read('examples/shop/shop.mjs').includes(text),
   'docs/tables/stacks.md': ({ file }) =>
     read('test/suites/projects/stacks.mjs').includes(`'${file}'`),

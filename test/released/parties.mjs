@@ -1,4 +1,4 @@
-// A PBFT cluster as docs/four-parties.md sets it up, but without TLS. No replica has a client's key, and users are on
+// A PBFT cluster as docs/pbft.md sets it up, but without TLS. No replica has a client's key, and users are on
 // from the first entry. `build` is the folder of a built checkout, whose commands do all of it.
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -2,7 +2,7 @@
  * The files of a PBFT cluster that one faulty backup halted under 0.6.0, which cannot open them.
  * test/released/write.mjs does not write this sample. It was made as follows:
  *
- * 1. Four replicas of 0.6.0 ran as in docs/four-parties.md, without TLS. `root` put `before` = `x`.
+ * 1. Four replicas of 0.6.0 ran as in docs/pbft.md, without TLS. `root` put `before` = `x`.
  * 2. While `root` wrote `k0` to `k3`, a behaviour added to the fault injection of n4 sent five pairs of
  *    Forwards. One had MALFORMED_COMMAND without a session or `enables`, signed by a listed client. The
  *    other had a valid maintenance vote.

@@ -217,7 +217,7 @@ test('the manifest and the versions are current', () => {
   assert.deepEqual([chart.version, chart.appVersion], [version, version])
   for (const path of ['docs/helm.md', 'examples/statefulset/Dockerfile'])
     assert.ok(readFileSync(path, 'utf8').includes(`quorate:${version}`), path)
-  assert.ok(readFileSync('docs/helm.md', 'utf8').includes(`version: ${version},`))
+  assert.ok(readFileSync(`${CHART}/README.md`, 'utf8').includes(`version: ${version},`))
   assert.doesNotMatch(readFileSync('deploy/kubernetes.yaml', 'utf8'), /kind: Secret|BOOTSTRAP:/)
 })
 

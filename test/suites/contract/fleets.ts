@@ -1,6 +1,6 @@
 /**
  * The promise `fleets`. Many callers use a healthy cluster at once. Their sizes shrink as their number
- * grows, so that all calls together fit the memory budgets of a node with 1 GiB (docs/sizing.md).
+ * grows, so that all calls together fit the memory budgets of a node with 1 GiB (docs/reference/limits.md).
  */
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { chance, nextInt, pick, type RandomState, shuffled } from '../../../src/base/random.js'

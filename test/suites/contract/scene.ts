@@ -1,5 +1,5 @@
 /**
- * The cluster of one cell, set up as docs/first-start.md says, and over PBFT as docs/four-parties.md
+ * The cluster of one cell, set up as docs/first-start.md says, and over PBFT as docs/pbft.md
  * does. Its last member is the program's `home`: a way in that has a node of its own runs that
  * member, and all others are servers.
  */

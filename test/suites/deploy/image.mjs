@@ -7,7 +7,7 @@ import { parseArgs } from 'node:util'
 import { LocalProcess } from '../../../dist/cli/local/process.js'
 import { commitBaseImage } from './base-image.mjs'
 
-const PAGE = readFileSync('docs/operating.md', 'utf8').replace(/\\\n/g, '')
+const PAGE = readFileSync('docs/first-start.md', 'utf8').replace(/\\\n/g, '')
 const [BASE] = /(?<=^FROM )\S+/m.exec(readFileSync('deploy/Dockerfile', 'utf8'))
 const HOST = `quorate-host-${process.pid}`
 const CONTAINER = `quorate-container-${process.pid}`

@@ -1,4 +1,4 @@
-/** The first start of `bin/etcd` with two of three members (docs/first-start.md). */
+/** The first start of `bin/etcd` with two of three members (docs/reference/membership.md). */
 import { rmSync } from 'node:fs'
 import { expect, it } from 'vitest'
 import { present } from '../../../src/base/assert.js'

@@ -56,7 +56,7 @@ export class ControlPlane {
     ])
   }
 
-  /** As docs/kubernetes.md says. Controllers go on, and wait for their API servers. */
+  /** As docs/moving-from-etcd.md#kubernetes says. Controllers go on, and wait for their API servers. */
   async restore(file) {
     // An API server takes up to a minute to end by itself, and keeps nothing.
     await Promise.all(this.apiServers.map((pod) => pod.stop('SIGKILL')))

@@ -102,7 +102,7 @@ it('tables write through a gateway while a replica misbehaves', async () => {
   await onAll(MACHINES, 'quorate cluster-file add cluster.json --clients $SHARED/tester.pub')
   await signedChange("'user add tester' 'user grant-role tester root'")
   await misbehave(QUIET_FAULTS)
-  await guide.follow('An application behind a gateway')
+  await guide.follow('Gateway')
   await expect.poll(() => existsSync(guide.path('app/visits.log'))).toBe(true)
   await writesGoOn()
   expect(await misbehave('')).toMatch(/wrong-replies\D+[1-9]/)
@@ -223,7 +223,7 @@ it('a confirmed backup is restored with its data and users, and resets the time'
   await expect.poll(status, POLL).toContain('#time-ahead')
   const users = await ops('user list')
   const least = visits().at(-1)!
-  expect(await guide.follow('A backup')).toMatch(/n4 .*false backup/)
+  expect(await guide.follow('Backups')).toMatch(/n4 .*false backup/)
   await writesGoOn()
   await guide.follow('A restore', noteRestore)
   await writesGoOn()

@@ -1,5 +1,5 @@
 /**
- * Runs the blocks of docs/four-parties.md, with a folder and a shell for each machine. Only the
+ * Runs the blocks of docs/pbft.md, with a folder and a shell for each machine. Only the
  * addresses and the size of the quota are replaced, and the replicas accept injected faults.
  * Each replica has its own loopback address but connects from 127.0.0.1, as if it were behind NAT.
  */
@@ -26,7 +26,7 @@ export const MACHINES = [...REPLICAS, 'app']
 export const QUOTA_BYTES = 3_000_000
 const END = 'end of the block'
 const SECTIONS = new Map(
-  readFileSync(join(PACKAGE, 'docs/four-parties.md'), 'utf8')
+  readFileSync(join(PACKAGE, 'docs/pbft.md'), 'utf8')
     .split(/^## /m)
     .filter((section) => section.includes('```'))
     .map((section) => [section.split('\n')[0]!, section]),

@@ -10,7 +10,7 @@ export const LIMITS = {
   descriptors: 250,
   /** Without the recordings of incidents. */
   diskMib: 340,
-  /** Each election may add a recording, until the folder has the size that docs/incidents.md allows. */
+  /** Each election may add a recording, until the folder has the size that docs/reference/diagnostics.md allows. */
   incidentsMib: 256,
   /** How late the event loop is in nine of ten measurements of the last seconds. */
   eventLoopMs: 1_000,
