@@ -8,6 +8,9 @@ import { unknownNames } from './page-names.mjs'
 
 const COLUMNS_MAX = 120
 const HISTORY = /\bat commit [0-9a-f]{7}|\buntil now\b|\bfound by\b|\bno longer\b.*\bused to\b/i
+/** A heading is cited by its anchor, or by its words in quotes before or after the page. */
+const CITATION =
+  /(?:"([^"\\\n]+)\\?" in )?(?<!\w\/)\b(docs\/[\w/-]+\.md)\b(?:#([\w-]+)|, "([^"\n]+)")?/g
 
 const root = resolve(import.meta.dirname, '..')
 const { files: packaged } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
@@ -23,12 +26,15 @@ const below = (folder, name) =>
 const pages = [
   ...readdirSync(root).filter((file) => file.endsWith('.md')),
   ...below('docs', /\.md$/),
+  ...below('deploy', /\.md$/),
+  'bench/README.md',
   'scenarios/README.md',
   'test/README.md',
   'test/mutants/README.md',
 ]
 for (const page of pages) checkPage(page)
 for (const folder of [
+  'bin',
   'src',
   'web',
   'deploy',
@@ -39,7 +45,7 @@ for (const folder of [
   'scenarios',
   'proto',
 ])
-  for (const file of below(folder, /\.(tsx?|mjs|js|proto|txt|yaml|tpl|service|conf)$/))
+  for (const file of below(folder, /\.(tsx?|[cm]?js|proto|txt|yaml|tpl|service|conf)$|Dockerfile$/))
     checkCitations(file)
 checkIndex()
 checkSuites()
@@ -103,9 +109,8 @@ function anchorOf(heading) {
 function checkCitations(file) {
   const text = readFileSync(join(root, file), 'utf8')
   checkRules(file, text)
-  // A heading is cited by its anchor, or by its words in quotes.
-  const citations = text.matchAll(/(?<!\w\/)\b(docs\/[\w/-]+\.md)\b(?:#([\w-]+)|, "([^"\n]+)")?/g)
-  for (const [cited, page, anchor, heading] of citations) {
+  for (const [cited, before, page, anchor, after] of text.matchAll(CITATION)) {
+    const heading = before ?? after
     const wanted = heading === undefined ? anchor : anchorOf(heading)
     if (!existsSync(join(root, page))) problems.push(`${file}: no page ${page}`)
     else if (wanted !== undefined && !anchorsOf(join(root, page)).has(wanted))

@@ -16,7 +16,7 @@ export function readBlocks(checkout = ROOT) {
     readdirSync(join(checkout, folder), { recursive: true }).map(
       (name) => `${folder}/${name.replaceAll('\\', '/')}`,
     )
-  const folders = ['docs', 'examples', 'deploy', 'scenarios']
+  const folders = ['docs', 'examples', 'deploy', 'scenarios', 'bench']
   return [...readdirSync(checkout), ...folders.flatMap(below), 'test/README.md']
     .filter((path) => path.endsWith('.md') && !path.includes('node_modules'))
     .flatMap((page) => blocksOf(page, readFileSync(join(checkout, page), 'utf8')))
