@@ -1,6 +1,7 @@
 /** The flags and clients that all commands share. */
 
 import { fstatSync } from 'node:fs'
+import { messageOf } from '../base/error-code.js'
 import { Client } from '../client/client.js'
 import { dialWith } from '../client/dial.js'
 import { parseEndpoints } from '../client/endpoints.js'
@@ -12,6 +13,7 @@ import { speaksPbft } from '../client/pbft/detect.js'
 import { clientTls, type TlsOptions } from '../client/tls.js'
 import { weakQuorum } from '../consensus/pbft/quorum.js'
 import type { ClusterKeys } from '../crypto/cluster-file.js'
+import { decodeText } from '../crypto/text-file.js'
 import { usageError } from './errors.js'
 import { note } from './output.js'
 import { type UserFlags, userOf } from './parse/user.js'
@@ -247,4 +249,13 @@ export async function readStdin(): Promise<Uint8Array> {
   const chunks: Buffer[] = []
   for await (const chunk of process.stdin) chunks.push(Buffer.from(chunk as Uint8Array))
   return Buffer.concat(chunks)
+}
+
+export async function readStdinText(): Promise<string> {
+  const bytes = await readStdin()
+  try {
+    return decodeText(bytes)
+  } catch (error) {
+    throw usageError(`cannot read stdin: ${messageOf(error)}`)
+  }
 }

@@ -6,7 +6,7 @@ import { createPrivateKey, generateKeyPairSync } from 'node:crypto'
 import type { Signer } from '../consensus/authentication/suite.js'
 import { signerOf } from './node.js'
 import { KeyFileError, readPrivateFile } from './private-file.js'
-import { textOf } from './text-file.js'
+import { pemOrDer } from './text-file.js'
 
 export interface NewKey {
   readonly pem: string
@@ -21,7 +21,8 @@ export function generateKey(): NewKey {
 
 /** Reads a private key, and returns a signer for it. Throws KeyFileError. */
 export function readKeyFile(path: string): Signer {
-  return signerOf(parse(path, textOf(readPrivateFile(path, 'make one with: quorate keygen'))))
+  const bytes = readPrivateFile(path, 'make one with: quorate keygen')
+  return signerOf(parse(path, pemOrDer(bytes).toString()))
 }
 
 function parse(path: string, pem: string): ReturnType<typeof createPrivateKey> {

@@ -1,82 +1,52 @@
-/** Reads text files in UTF-8 or UTF-16, with or without a byte order mark or gzip compression. */
+/** Reads text files in UTF-8, or in the encoding that their byte order mark names. */
 import { readFileSync } from 'node:fs'
-import { gunzipSync } from 'node:zlib'
+import { getBOMEncoding } from '@exodus/bytes/encoding-lite.js'
 
-/** The limit for gzip files. The history checker could not decide longer histories anyway. */
-const UNPACKED_BYTES_MAX = 1 << 30
-
-const ARCHIVES: readonly (readonly [string, string])[] = [
-  ['PK\x03\x04', 'a zip archive'],
-  ['BZh', 'bzip2 data'],
-  ['\xfd7zXZ', 'xz data'],
-  ['\x28\xb5\x2f\xfd', 'zstd data'],
-]
-
-/** Returns the text, or throws an Error that names what the bytes are instead. */
+/** Returns the text. Throws an Error that says how to convert the bytes if they are not text. */
 export function decodeText(bytes: Uint8Array): string {
-  if (bytes[0] === 0x1f && bytes[1] === 0x8b) return decodeText(unpack(bytes))
-  const start = Buffer.from(bytes.subarray(0, 8)).toString('latin1')
-  const archive = ARCHIVES.find(([magic]) => start.startsWith(magic))
-  if (archive !== undefined) throw new Error(`it is ${archive[1]}: unpack it first`)
-  const encoding = utf16Of(bytes) ?? 'utf-8'
   try {
-    const text = new TextDecoder(encoding, { fatal: true }).decode(bytes)
-    if (text.includes('\0')) throw new Error('a zero byte')
-    return text
-  } catch {
-    throw new Error(
-      'it is not UTF-8 or UTF-16 text: convert it first, for example with iconv -f LATIN1 -t UTF-8',
-    )
+    const text = decode(bytes, { fatal: true })
+    // UTF-16 without a byte order mark can be valid UTF-8, with a zero after each ASCII character.
+    if (!text.includes('\0')) return text
+  } catch (error) {
+    if (!(error instanceof TypeError)) throw error
   }
+  throw new Error(
+    'it is not UTF-8 text, or UTF-16 with a byte order mark: unpack or convert it first, for example with iconv -f LATIN1 -t UTF-8',
+  )
 }
 
-/** Like `decodeText`, but falls back to lossy UTF-8, to tolerate a stray byte in a comment. */
-export function textOf(bytes: Uint8Array): string {
-  try {
-    return decodeText(bytes)
-  } catch {
-    return Buffer.from(bytes).toString()
-  }
-}
-
-/** Reads and decodes a text file. Throws the file system's error if it cannot be read. */
+/** Reads and decodes a text file. Throws the error of the file system or of `decodeText`. */
 export function readTextFile(path: string): string {
-  return textOf(readFileSync(path))
-}
-
-/** Normalizes a PEM key or certificate to UTF-8. DER is returned unchanged. */
-export function pemOrDer(bytes: Buffer): Buffer {
-  const text = textOf(bytes)
-  return text.includes('-----BEGIN') ? Buffer.from(text) : bytes
+  return decodeText(readFileSync(path))
 }
 
 /**
- * Returns a warning if a secret is text that is not encoded as UTF-8. It must not be converted,
- * because members on earlier releases may use the same file's raw bytes.
+ * Decodes a file of a data directory. Invalid bytes become U+FFFD, so that the file's parser decides
+ * whether the node can continue with a corrupt file.
+ */
+export function decodeStored(bytes: Uint8Array): string {
+  return decode(bytes, { fatal: false })
+}
+
+/**
+ * Converts a PEM file with a byte order mark to UTF-8, and returns other bytes unchanged. PEM blocks
+ * are ASCII, and the text around them may have any encoding.
+ */
+export function pemOrDer(bytes: Buffer): Buffer {
+  return getBOMEncoding(bytes) === null ? bytes : Buffer.from(decode(bytes, { fatal: false }))
+}
+
+/**
+ * Returns a warning if a secret is text in UTF-16. It must not be converted, because other members
+ * use the same file's raw bytes.
  */
 export function encodingWarning(path: string, bytes: Buffer): string | null {
-  const text = textOf(bytes).trim()
-  // Do not warn about a binary secret: random bytes may happen to be valid UTF-16.
-  if (text === bytes.toString().trim() || !/[ -~]{4}/.test(text)) return null
-  return `${path} is saved as UTF-16 or compressed, so it is a different secret from the same text in UTF-8: give all members the same file, or convert it on all of them while they are stopped`
+  // A binary secret may start like a byte order mark, so look for four ASCII characters instead.
+  if (!/(?:[ -~]\0){4}/.test(bytes.toString('latin1'))) return null
+  return `${path} is saved as UTF-16, so it is a different secret from the same text in UTF-8: give all members the same file, or convert it on all of them while they are stopped`
 }
 
-function unpack(bytes: Uint8Array): Uint8Array {
-  try {
-    return gunzipSync(bytes, { maxOutputLength: UNPACKED_BYTES_MAX })
-  } catch (error) {
-    throw new Error(
-      `its gzip data is damaged, incomplete or too large (${(error as Error).message})`,
-    )
-  }
-}
-
-/**
- * Recognizes UTF-16 by its byte order mark, or by the zero byte in the first character, which is
- * ASCII in every supported format.
- */
-function utf16Of([first, second]: Uint8Array): 'utf-16le' | 'utf-16be' | null {
-  if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0)) return 'utf-16le'
-  if ((first === 0xfe && second === 0xff) || (first === 0 && second !== 0)) return 'utf-16be'
-  return null
+function decode(bytes: Uint8Array, options: { fatal: boolean }): string {
+  return new TextDecoder(getBOMEncoding(bytes) ?? 'utf-8', options).decode(bytes)
 }

@@ -4,6 +4,7 @@
  */
 import { readFile, writeFile } from 'node:fs/promises'
 import { buffer } from 'node:stream/consumers'
+import { gunzipSync } from 'node:zlib'
 import { messageOf } from '../../base/error-code.js'
 import { type AnyModelName, detectAnyModel, MODEL_OPERATIONS } from '../../check/detect.js'
 import { FORMATS } from '../../check/formats/history-text.js'
@@ -40,6 +41,8 @@ const MODELS = Object.keys(MODEL_OPERATIONS) as AnyModelName[]
 
 /** The maximum number of violations that `check --watch` prints. */
 const BROKEN_SHOWN_MAX = 20
+/** The limit for gzip files. The checker could not decide longer histories anyway. */
+const UNPACKED_BYTES_MAX = 1 << 30
 
 export interface CheckFlags {
   readonly model?: string
@@ -187,7 +190,9 @@ function hasFailedCas({ counterexample }: CheckResult): boolean {
 
 async function readSource(file: string): Promise<string> {
   try {
-    return decodeText(file === '-' ? await buffer(process.stdin) : await readFile(file))
+    const bytes = file === '-' ? await buffer(process.stdin) : await readFile(file)
+    const isGzip = bytes[0] === 0x1f && bytes[1] === 0x8b
+    return decodeText(isGzip ? gunzipSync(bytes, { maxOutputLength: UNPACKED_BYTES_MAX }) : bytes)
   } catch (error) {
     throw usageError(`cannot read ${nameOf(file)}: ${messageOf(error)}`)
   }

@@ -5,7 +5,6 @@ import { utf8Encode } from '../../base/utf8.js'
 import type { Client, ReadOptions } from '../../client/client.js'
 import { type Bytes, type RangeOptions, rangeRequest } from '../../client/kv.js'
 import { rangePages } from '../../client/range-pages.js'
-import { textOf } from '../../crypto/text-file.js'
 import type {
   RangeResponse,
   ResponseHeader,
@@ -25,6 +24,7 @@ import {
   type ClientFlags,
   endpointsOf,
   readStdin,
+  readStdinText,
   withEtcd,
   withPassword,
   withSubmitter,
@@ -248,7 +248,7 @@ const PROMPTS = 'compares:\nsuccess requests (get, put, del):\nfailure requests 
 
 export async function txn(flags: TxnFlags): Promise<number> {
   if (flags.interactive === true) print(PROMPTS)
-  const request = parseTxn(textOf(await readStdin()))
+  const request = parseTxn(await readStdinText())
   const response = await runWrite(flags, {
     send: (client) => client.txn(request),
     complete: (response, client) => withIds(response, client, flags),

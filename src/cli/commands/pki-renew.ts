@@ -15,7 +15,7 @@ import {
   renewAuthority,
 } from '../../crypto/certificates.js'
 import { readPrivateFile } from '../../crypto/private-file.js'
-import { pemOrDer, textOf } from '../../crypto/text-file.js'
+import { pemOrDer } from '../../crypto/text-file.js'
 import { replaceFileSync } from '../../node/host/small-file.js'
 import { plainSerial } from '../../rpc/tls/pem.js'
 import { withUsageErrors } from '../cluster-keys.js'
@@ -133,9 +133,9 @@ export function rejectAuthority(name: string, certificate: X509Certificate): voi
 export function authorityIn(dir: string): Authority {
   const file = join(dir, CA_KEY)
   const key = withUsageErrors(() =>
-    textOf(
+    pemOrDer(
       readPrivateFile(file, 'it is required to sign new certificates: set --dir to its directory'),
-    ),
+    ).toString(),
   )
   const certificate = read(join(dir, CA_CERTIFICATE))
   let fits: boolean

@@ -2,7 +2,6 @@
 
 import { ClientError } from '../../client/errors.js'
 import type { EtcdClient } from '../../client/etcd/client.js'
-import { textOf } from '../../crypto/text-file.js'
 import { AUTH_ERRORS } from '../../machine/auth/errors.js'
 import { usageError } from '../errors.js'
 import { writeChange } from '../format/etcd/change.js'
@@ -11,7 +10,7 @@ import { omitEmpty, type WriteOutFlag, writeOut } from '../format/etcd/write-out
 import { print } from '../output.js'
 import { splitUser } from '../parse/user.js'
 import { askPassword } from '../password.js'
-import { type ClientFlags, needsAgreement, readStdin, withEtcd } from '../session.js'
+import { type ClientFlags, needsAgreement, readStdinText, withEtcd } from '../session.js'
 import { readSwitch } from '../switches.js'
 
 type Flags = ClientFlags & WriteOutFlag
@@ -81,7 +80,7 @@ async function newPassword(name: string, { interactive = true }: PasswordFlags):
   const isAsked = readSwitch(interactive)
   if (isAsked === null) throw usageError('--interactive: expected true or false')
   if (!isAsked) {
-    const [line = ''] = textOf(await readStdin()).split(/\r?\n/)
+    const [line = ''] = (await readStdinText()).split(/\r?\n/)
     if (line === '') throw usageError('stdin: expected a password in its first line')
     return line
   }

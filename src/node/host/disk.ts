@@ -3,13 +3,14 @@ import { readdirSync, type StatsFs } from 'node:fs'
 import { readdir, readFile, stat, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { OwnSharingInfo } from '../../client/holder.js'
-import { readTextFile, textOf } from '../../crypto/text-file.js'
+import { decodeStored } from '../../crypto/text-file.js'
 import type { FileSystem } from '../../wal/file-system.js'
 import { logFileSystem, nodeFileSystem } from './file-system.js'
 import {
   makeDirectory,
   move,
   nullIfMissing,
+  readStored,
   removeFile,
   replaceFile,
   replaceFileSync,
@@ -60,8 +61,8 @@ export interface Lock {
 export const realDisk: Disk = {
   files: nodeFileSystem,
   logFiles: logFileSystem,
-  read: (file) => readFile(file).then(textOf),
-  readNow: readTextFile,
+  read: (file) => readFile(file).then(decodeStored),
+  readNow: readStored,
   replace: replaceFile,
   replaceNow: replaceFileSync,
   remove: serialRemove(),

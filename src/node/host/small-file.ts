@@ -16,6 +16,7 @@ import {
   mkdirSync,
   openSync,
   readdirSync,
+  readFileSync,
   statSync,
   writeFileSync,
 } from 'node:fs'
@@ -24,7 +25,7 @@ import { dirname, resolve } from 'node:path'
 import { promisify } from 'node:util'
 import { messageOf, systemCode } from '../../base/error-code.js'
 import { explainSyncError, SYNCS_DIRECTORIES } from '../../crypto/mount.js'
-import { readTextFile } from '../../crypto/text-file.js'
+import { decodeStored } from '../../crypto/text-file.js'
 import { DISK_FULL, dataRefused, diskFailed, NodeError } from '../../replica/errors.js'
 import { rename, renameSync, unlink, unlinkIfExists } from './file-names.js'
 
@@ -60,10 +61,15 @@ function unlessMissing<T>(path: string, read: () => T): T | null {
   }
 }
 
+/** Returns a file's text. Throws the system's error. */
+export function readStored(file: string): string {
+  return decodeStored(readFileSync(file))
+}
+
 /** Returns a file's text, or null if it is missing. `disk` defaults to the real disk. */
 export function readIfExists(
   file: string,
-  disk: { readNow(file: string): string } = { readNow: readTextFile },
+  disk: { readNow(file: string): string } = { readNow: readStored },
 ): string | null {
   return unlessMissing(file, () => disk.readNow(file))
 }

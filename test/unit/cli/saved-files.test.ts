@@ -2,6 +2,7 @@
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { gzipSync } from 'node:zlib'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { SILENT } from '../../../src/base/log.js'
 import { readAuthToken } from '../../../src/cli/auth-token.js'
@@ -29,7 +30,6 @@ afterAll(() => rmSync(root, { recursive: true }))
 describe.each([
   ['UTF-8 with a mark', marked],
   ['UTF-16', wide],
-  ['UTF-16 without a mark', (text: string) => Buffer.from(text, 'utf16le')],
   ['big-endian UTF-16', (text: string) => wide(text).swap16()],
 ])('in %s', (folder, encode) => {
   const saved = (name: string) => join(root, folder, name)
@@ -73,6 +73,15 @@ describe.each([
     for (const words of [['renew'], ['add', '--clients', 'bob']])
       expect(await run(['pki', ...words, '--dir', saved('')])).toMatchObject({ code: 0 })
   })
+})
+
+it.each([
+  ['gzip', (bytes: Buffer) => bytes, 0],
+  ['truncated gzip', (bytes: Buffer) => bytes.subarray(0, 20), 2],
+])('`check` reads a history in UTF-16 and %s', async (_, change, code) => {
+  const file = join(root, 'history.gz')
+  writeFileSync(file, change(gzipSync(wide('{"type":"invoke","f":"read"}'))))
+  expect(await run(['check', file])).toMatchObject({ code })
 })
 
 it.each([

@@ -1,18 +1,16 @@
 import { gzipSync } from 'node:zlib'
 import { describe, expect, it } from 'vitest'
-import { decodeText } from '../../../src/crypto/text-file.js'
+import { decodeStored, decodeText, pemOrDer } from '../../../src/crypto/text-file.js'
 
 const TEXT = '{"process":0,"f":"größe 🙂"}\n'
-const utf16 = Buffer.from(TEXT, 'utf16le')
+const utf16 = Buffer.from(`\uFEFF${TEXT}`, 'utf16le')
 
 describe('a text file', () => {
   it.each([
     ['UTF-8', Buffer.from(TEXT)],
     ['UTF-8 with a byte-order mark', Buffer.from(`\uFEFF${TEXT}`)],
-    ['UTF-16 with a byte-order mark', Buffer.from(`\uFEFF${TEXT}`, 'utf16le')],
-    ['UTF-16 without one', utf16],
+    ['UTF-16 with a byte-order mark', utf16],
     ['big-endian UTF-16', Buffer.from(utf16).swap16()],
-    ['gzip', gzipSync(TEXT)],
   ])('is read as %s', (_, bytes) => {
     expect(decodeText(bytes)).toBe(TEXT)
   })
@@ -22,11 +20,21 @@ describe('a text file', () => {
   })
 
   it.each([
-    [Buffer.from('PK\x03\x04...', 'latin1'), /zip archive: unpack it first/],
-    [Buffer.from('{"f":"größe"}', 'latin1'), /not UTF-8 or UTF-16 text: convert it/],
-    [Buffer.from('{:a 1}\0\0'), /not UTF-8 or UTF-16 text/],
-    [gzipSync(TEXT).subarray(0, 20), /gzip data is damaged, incomplete/],
-  ])('is rejected if it is another kind of file, which the error names', (bytes, message) => {
-    expect(() => decodeText(bytes)).toThrow(message)
+    ['Latin-1', Buffer.from('{"f":"größe"}', 'latin1')],
+    ['UTF-16 without a byte-order mark', Buffer.from('{"f":1}', 'utf16le')],
+    ['truncated UTF-16', utf16.subarray(0, -1)],
+    ['UTF-32', Buffer.from('fffe00007b000000', 'hex')],
+    ['gzip', gzipSync(TEXT)],
+  ])('is rejected in %s', (_, bytes) => {
+    expect(() => decodeText(bytes)).toThrow(/not UTF-8 text.*convert it/)
   })
+})
+
+it('passes a corrupt file of a data directory on to its parser', () => {
+  expect(decodeStored(Buffer.from('7bff00', 'hex'))).toBe('{\uFFFD\0')
+})
+
+it('keeps a PEM file with a Latin-1 comment', () => {
+  const bytes = Buffer.from('friendlyName: Müller\n-----BEGIN CERTIFICATE-----\n', 'latin1')
+  expect(pemOrDer(bytes)).toEqual(bytes)
 })
