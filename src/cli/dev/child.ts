@@ -1,9 +1,9 @@
 /** A node of a development cluster: a `quorate serve` child process that exits with its parent. */
 import { type ChildProcess, fork } from 'node:child_process'
-// biome-ignore lint/style/noRestrictedImports: the next line of the log retries, without blocking
-import { closeSync, fstatSync, mkdirSync, openSync, renameSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
 import { MAIN } from '../entry.js'
+import { RotatingFile } from '../log/rotating-file.js'
+import type { Rotation } from '../log/settings.js'
 import { CLUSTER_FILE, type Cluster, type DevNode, endpointOf, HOST } from './folder.js'
 import { keyFileOf, nodeClientOf, secretFileOf } from './keys.js'
 
@@ -27,10 +27,22 @@ export const EXEC_ARGV = ['--max-semi-space-size=32', '--min-semi-space-size=4']
 /** Makes glibc request memory in pages of 2 MiB, where Linux supports that (docs/sizing.md). */
 export const TUNABLES = { GLIBC_TUNABLES: 'glibc.malloc.hugetlb=1' }
 
+/** A node's log keeps one old file. */
+const LOG_ROTATION: Rotation = {
+  bytesMax: 10 * 1024 * 1024,
+  daysMax: 0,
+  filesMax: 1,
+  isLocalTime: false,
+  compresses: false,
+}
+/** This much of a node's latest output is kept in memory, to be shown if it keeps failing. */
+const TAIL_CHARS_MAX = 8 * 1024
+
 export class Child {
   readonly member: DevNode
   readonly #options: ChildOptions
-  readonly #log: LogFile
+  readonly #log: RotatingFile
+  #tail = ''
   #process: ChildProcess | null = null
   #hasStarted = false
 
@@ -38,8 +50,7 @@ export class Child {
     this.member = options.member
     this.#options = options
     const dataDir = join(options.dir, options.member.name)
-    mkdirSync(dataDir, { recursive: true })
-    this.#log = new LogFile(join(dataDir, 'quorate.log'))
+    this.#log = new RotatingFile(join(dataDir, 'quorate.log'), LOG_ROTATION)
   }
 
   get endpoint(): string {
@@ -55,7 +66,10 @@ export class Child {
   }
 
   lastLines(count: number): string[] {
-    return this.#log.lastLines(count)
+    return this.#tail
+      .split('\n')
+      .filter((line) => line !== '')
+      .slice(-count)
   }
 
   start(): void {
@@ -70,7 +84,7 @@ export class Child {
       env: { ...TUNABLES, ...withoutNodeVariables(process.env) },
     })
     this.#process = child
-    child.stderr?.on('data', (chunk: Buffer) => this.#log.write(chunk))
+    child.stderr?.setEncoding('utf8').on('data', (text: string) => this.#record(text))
     const died = (code: number | null, signal: NodeJS.Signals | null) => {
       if (this.#process === child) this.#process = null
       this.#options.onDeath({ code, signal, livedMs: performance.now() - bornAt })
@@ -84,7 +98,7 @@ export class Child {
     // `error` means that an IPC message failed, or that the process did not start. In the second
     // case no `exit` follows.
     child.on('error', (error) => {
-      this.#log.write(Buffer.from(`${error.message}\n`))
+      this.#record(`${error.message}\n`)
       if (child.pid === undefined) died(null, null)
     })
   }
@@ -101,6 +115,11 @@ export class Child {
 
   close(): void {
     this.#log.close()
+  }
+
+  #record(text: string): void {
+    this.#tail = (this.#tail + text).slice(-TAIL_CHARS_MAX)
+    this.#log.write(text)
   }
 }
 
@@ -137,55 +156,4 @@ export function keyArguments(dir: string, name: string): string[] {
 export function withoutNodeVariables(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   const ours = /^(QUORATE_|ETCD_|NOTIFY_SOCKET$)/
   return Object.fromEntries(Object.entries(env).filter(([name]) => !ours.test(name)))
-}
-
-const LOG_BYTES_MAX = 10 * 1024 * 1024
-/** This much of a node's latest output is kept in memory, to be shown if it keeps failing. */
-const TAIL_BYTES_MAX = 8 * 1024
-
-/** A node's log. It is rotated, so that it uses at most twice its limit. */
-export class LogFile {
-  readonly #path: string
-  readonly #bytesMax: number
-  #fd: number
-  #bytes: number
-  #tail = ''
-
-  constructor(path: string, bytesMax = LOG_BYTES_MAX) {
-    this.#path = path
-    this.#bytesMax = bytesMax
-    this.#fd = openSync(path, 'a')
-    this.#bytes = fstatSync(this.#fd).size
-  }
-
-  /** Appends the node's output to the file, and rotates the file if it is full. */
-  write(chunk: Buffer): void {
-    this.#tail = (this.#tail + chunk.toString('utf8')).slice(-TAIL_BYTES_MAX)
-    try {
-      if (this.#bytes > 0 && this.#bytes + chunk.length > this.#bytesMax) this.#rotate()
-      this.#bytes += writeSync(this.#fd, chunk)
-    } catch {
-      // Drop the lines, as a full disk must not stop the cluster.
-    }
-  }
-
-  lastLines(count: number): string[] {
-    return this.#tail
-      .split('\n')
-      .filter((line) => line !== '')
-      .slice(-count)
-  }
-
-  close(): void {
-    closeSync(this.#fd)
-  }
-
-  /** Rotates the log, keeping one old file. */
-  #rotate(): void {
-    renameSync(this.#path, `${this.#path}.1`)
-    const fd = openSync(this.#path, 'a')
-    closeSync(this.#fd)
-    this.#fd = fd
-    this.#bytes = 0
-  }
 }

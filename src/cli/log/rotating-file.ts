@@ -64,6 +64,10 @@ export class RotatingFile {
     }
   }
 
+  close(): void {
+    closeSync(this.#fd)
+  }
+
   #rotate(): void {
     const { dir, name, ext } = parse(this.#path)
     const oldPath = (at: number) => join(dir, `${name}-${this.#stampOf(at)}${ext}`)

@@ -1,10 +1,9 @@
-import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, describe, expect, it } from 'vitest'
 import { toHex } from '../../../src/base/bytes.js'
-import { LogFile } from '../../../src/cli/dev/child.js'
 import { planCluster, readCluster, writeCluster } from '../../../src/cli/dev/folder.js'
 import { keyFileOf, withKeys } from '../../../src/cli/dev/keys.js'
 import { pickPorts, requireFree } from '../../../src/cli/dev/ports.js'
@@ -218,24 +217,5 @@ describe('restarts', () => {
     const slower = newRestartState()
     for (const at of [0, 3_000, 6_000, 9_000, 12_000])
       expect(nextRestartDelay(slower, at, 10)).not.toBe(null)
-  })
-})
-
-describe('a log', () => {
-  it('keeps one old file and the last lines', () => {
-    const logs = mkdtempSync(join(dir, 'logs-'))
-    const path = join(logs, 'quorate.log')
-    const log = new LogFile(path, 100)
-    for (let i = 0; i < 30; i++) log.write(Buffer.from(`line ${i} of the log\n`))
-    expect(log.lastLines(2)).toEqual(['line 28 of the log', 'line 29 of the log'])
-    log.close()
-    expect(readdirSync(logs).sort()).toEqual(['quorate.log', 'quorate.log.1'])
-    for (const name of readdirSync(logs))
-      expect(statSync(join(logs, name)).size).toBeLessThanOrEqual(100)
-    expect(readFileSync(path, 'utf8')).toContain('line 29')
-    const again = new LogFile(path, 100)
-    again.write(Buffer.from('more\n'))
-    again.close()
-    expect(readFileSync(path, 'utf8')).toMatch(/line 29 of the log\nmore\n$/)
   })
 })
