@@ -1,4 +1,7 @@
-/** UTF-8 for platform-independent code, as TextEncoder is not part of the language. */
+/**
+ * UTF-8 for the pure folders, as TextEncoder is not part of the language. Other code uses Buffer,
+ * unless replicas must agree on the result: Buffer replaces invalid bytes differently.
+ */
 
 export function utf8Encode(text: string): Uint8Array {
   const out = new Uint8Array(text.length * 3)

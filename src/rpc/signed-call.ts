@@ -1,6 +1,5 @@
 /** The format of a call signed for one PBFT replica (docs/reference/grpc.md#signed-calls). */
 import { concat } from '../base/bytes.js'
-import { utf8Encode } from '../base/utf8.js'
 
 /** The trailer in which the replica sends its challenge. */
 export const CHALLENGE = 'quorate-challenge'
@@ -21,5 +20,5 @@ interface SignedCall {
 
 export function bytesToSign(call: SignedCall): Uint8Array {
   const lines = [call.clusterId, call.replica, call.challenge, call.nonce, call.path]
-  return concat([utf8Encode(`quorate-pbft-call-1\n${lines.join('\n')}\n`), call.request])
+  return concat([Buffer.from(`quorate-pbft-call-1\n${lines.join('\n')}\n`), call.request])
 }

@@ -1,7 +1,6 @@
 /** `put`, `get`, `del` and `txn`, with etcdctl's output. */
 import { once } from 'node:events'
 import { EMPTY } from '../../base/bytes.js'
-import { utf8Encode } from '../../base/utf8.js'
 import type { Client, ReadOptions } from '../../client/client.js'
 import { type Bytes, type RangeOptions, rangeRequest } from '../../client/kv.js'
 import { rangePages } from '../../client/range-pages.js'
@@ -76,7 +75,7 @@ export async function put(key: string, value: string | undefined, flags: PutFlag
   if (ignoreValue && value !== undefined)
     throw usageError('--ignore-value: cannot be combined with a value')
   const options = { ...lease, prevKv, ignoreValue, ignoreLease }
-  const bytes = ignoreValue ? EMPTY : value === undefined ? await readStdin() : utf8Encode(value)
+  const bytes = ignoreValue ? EMPTY : value === undefined ? await readStdin() : Buffer.from(value)
   await runWrite(flags, {
     send: (client) => client.put(key, bytes, options),
     complete: (response, client) => withIds(response, client, flags),

@@ -1,7 +1,6 @@
 /** `role`: etcdctl's verbs and output. */
 
 import { equalBytes } from '../../base/bytes.js'
-import { utf8Decode } from '../../base/utf8.js'
 import { prefixEnd } from '../../client/kv.js'
 import { type Permission, Permission_Type } from '../../gen/etcd/api/authpb/auth.js'
 import { writeChange } from '../format/etcd/change.js'
@@ -85,13 +84,13 @@ export function permissionLines(permissions: readonly Permission[]): string[] {
 function lineOf(range: Range): string {
   const { key, rangeEnd } = range
   const isPrefix = rangeEnd.length > 0 && equalBytes(prefixEnd(key), rangeEnd)
-  return `\t${rangeText(range)}${isPrefix ? ` (prefix ${utf8Decode(key)})` : ''}`
+  return `\t${rangeText(range)}${isPrefix ? ` (prefix ${Buffer.from(key).toString()})` : ''}`
 }
 
 /** Formats a key range like etcdctl, which omits the closing bracket of an open-ended range. */
 export function rangeText({ key, rangeEnd }: Range): string {
-  const from = utf8Decode(key)
+  const from = Buffer.from(key).toString()
   if (rangeEnd.length === 0) return from
   const isOpen = rangeEnd.length === 1 && rangeEnd[0] === 0
-  return isOpen ? `[${from}, <open ended>` : `[${from}, ${utf8Decode(rangeEnd)})`
+  return isOpen ? `[${from}, <open ended>` : `[${from}, ${Buffer.from(rangeEnd).toString()})`
 }

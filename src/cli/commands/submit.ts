@@ -1,6 +1,5 @@
 /** `submit`: sends raw bytes to an application's state machine. */
 import { fromHex, toHex } from '../../base/bytes.js'
-import { utf8Encode } from '../../base/utf8.js'
 import { usageError } from '../errors.js'
 import { bytesJson } from '../format/pairs.js'
 import { print, printBytes } from '../output.js'
@@ -29,7 +28,7 @@ export async function submit(text: string, flags: SubmitFlags): Promise<void> {
 
 async function bytesOf(text: string, hex: boolean): Promise<Uint8Array> {
   if (text === '-') return await readStdin()
-  if (!hex) return utf8Encode(text)
+  if (!hex) return Buffer.from(text)
   const bytes = fromHex(text)
   if (bytes === null)
     throw usageError(`--hex: expected pairs of hex digits, got ${JSON.stringify(text)}`)

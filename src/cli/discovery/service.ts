@@ -6,7 +6,6 @@
 import { createHash } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Log } from '../../base/log.js'
-import { utf8Decode } from '../../base/utf8.js'
 import { ClientError } from '../../client/errors.js'
 import { EtcdClient } from '../../client/etcd/client.js'
 import { usageError } from '../errors.js'
@@ -59,14 +58,14 @@ async function look(
 ): Promise<DiscoveredMembers | string> {
   const sizeKey = `${prefix}/_config/size`
   const written = await client.get(sizeKey)
-  const size = written === null ? 0 : Number(utf8Decode(written.value))
+  const size = written === null ? 0 : Number(Buffer.from(written.value).toString())
   if (!Number.isInteger(size) || size < 1)
     throw usageError(`--discovery-token: expected the number of members in the key ${sizeKey}`)
   const { kvs } = await client.range(`${prefix}/members/`, { prefix: true })
   const members = [...kvs]
     .sort((a, b) => a.createRevision - b.createRevision)
     .slice(0, size)
-    .map(({ value }) => utf8Decode(value).trim())
+    .map(({ value }) => Buffer.from(value).toString().trim())
   const isListed = members.includes(own.cluster)
   if (isListed && members.length === size) return { name: own.name, cluster: members.join() }
   if (isListed) return `${members.length} of ${size} members have registered`

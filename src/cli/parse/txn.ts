@@ -2,7 +2,6 @@
  * Parses etcdctl's transaction format: three paragraphs with comparisons, operations if they hold,
  * and operations if not.
  */
-import { utf8Encode } from '../../base/utf8.js'
 import { deleteRequest, putRequest, rangeRequest } from '../../client/kv.js'
 import type { Compare, RequestOp, TxnRequest } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { usageError } from '../errors.js'
@@ -46,7 +45,7 @@ function parseCompare(line: string, number: number): Compare {
   const text = unquote(operand, number)
   const base = {
     result: RESULTS[result] ?? 0,
-    key: utf8Encode(unquote(key, number)),
+    key: Buffer.from(unquote(key, number)),
     rangeEnd: new Uint8Array(0),
   }
   switch (target) {
@@ -65,7 +64,7 @@ function parseCompare(line: string, number: number): Compare {
     }
     case 'val':
     case 'value':
-      return { ...base, target: 3, targetUnion: { $case: 'value', value: utf8Encode(text) } }
+      return { ...base, target: 3, targetUnion: { $case: 'value', value: Buffer.from(text) } }
     case 'lease':
       return {
         ...base,

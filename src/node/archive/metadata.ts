@@ -1,5 +1,4 @@
 /** Tracks and hashes a store's metadata (leases, users and roles), which its history omits. */
-import { utf8Encode } from '../../base/utf8.js'
 import type { AuthState, Role, User } from '../../machine/auth/records.js'
 import { Hasher } from '../../machine/hash.js'
 
@@ -116,6 +115,6 @@ export class StoreMetadata {
       'roles' in one
         ? [one.passwordHash, one.noPassword, ...one.roles]
         : one.permissions.map(({ type, key, end }) => [type, key, end])
-    return hasher.bytes(utf8Encode(JSON.stringify([name, fields]))).finish().a
+    return hasher.bytes(Buffer.from(JSON.stringify([name, fields]))).finish().a
   }
 }

@@ -4,7 +4,6 @@
  */
 import { crc32c } from '../../base/crc32c.js'
 import { latin1Decode } from '../../base/latin1.js'
-import { utf8Decode, utf8Encode } from '../../base/utf8.js'
 import { Reader, writeVarint } from '../../base/varint.js'
 import { BackupError } from '../../machine/backup/bolt-reader.js'
 import type { Store } from '../../machine/kv/store.js'
@@ -102,7 +101,7 @@ class Blocks {
   #sum: number
 
   constructor(name: string) {
-    this.#sum = crc32c(utf8Encode(name))
+    this.#sum = crc32c(Buffer.from(name))
   }
 
   numbers(tag: number, first?: number, second?: number): void {
@@ -123,7 +122,7 @@ class Blocks {
   }
 
   metadata(change: MetadataChange): void {
-    const json = utf8Encode(JSON.stringify(change))
+    const json = Buffer.from(JSON.stringify(change))
     this.#begin(TAG.Metadata, json.length)
     this.#number(json.length)
     this.#bytes.set(json, this.#at)
@@ -164,7 +163,7 @@ export async function* readPiece(
   name: string,
   chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
 ): AsyncGenerator<PieceRecord[]> {
-  let sum = crc32c(utf8Encode(name))
+  let sum = crc32c(Buffer.from(name))
   let rest = Buffer.alloc(0)
   let hasEnded = false
   for await (const chunk of chunks) {
@@ -209,7 +208,7 @@ function readRecord(reader: Reader): PieceRecord | null {
     case TAG.Commit:
       return { type: 'Commit' }
     case TAG.Metadata:
-      return { type: 'Metadata', change: JSON.parse(utf8Decode(reader.chunk())) }
+      return { type: 'Metadata', change: JSON.parse(Buffer.from(reader.chunk()).toString()) }
     case TAG.Compact:
       return { type: 'Compact', revision: reader.varint() }
     case TAG.End:

@@ -6,7 +6,6 @@
 import { toHex } from '../../base/bytes.js'
 import { messageOf } from '../../base/error-code.js'
 import type { Log } from '../../base/log.js'
-import { utf8Encode } from '../../base/utf8.js'
 import type { Index } from '../../consensus/ids.js'
 import { digest } from '../../crypto/hashing.js'
 import type { StateHash } from '../../gen/quorate/peer/v1/peer.js'
@@ -117,7 +116,7 @@ export class MachineHashes {
     const hash = this.current()
     // Keep only a digest, because a custom machine's `hash()` may return its whole state as text.
     if (hash !== null && this.#hashesState)
-      keep(states, { index: this.#index, hash: toHex(digest(utf8Encode(hash)).subarray(0, 8)) })
+      keep(states, { index: this.#index, hash: toHex(digest(Buffer.from(hash)).subarray(0, 8)) })
     return this.#now() - beganAt
   }
 

@@ -6,7 +6,6 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { crc32c } from '../../base/crc32c.js'
 import { messageOf } from '../../base/error-code.js'
 import { SILENT } from '../../base/log.js'
-import { utf8Encode } from '../../base/utf8.js'
 import type { Entry } from '../../consensus/contract.js'
 import type { Index } from '../../consensus/ids.js'
 import type { DefinedParts } from '../../machine/defined.js'
@@ -180,7 +179,7 @@ export function recordedState(identity: DataDirIdentity, text: string): StateRec
 
 function encode(owner: string, { index, term, time, hash }: StateRecord): string {
   const line = `${owner} ${index} ${term} ${time} ${hash}`
-  return `${line} ${crc32c(utf8Encode(line))}\n`
+  return `${line} ${crc32c(Buffer.from(line))}\n`
 }
 
 /** Returns null for a record that is corrupted, or has another format or owner. */

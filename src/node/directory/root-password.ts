@@ -6,7 +6,6 @@ import { timingSafeEqual } from 'node:crypto'
 import { join } from 'node:path'
 import { systemCode } from '../../base/error-code.js'
 import type { Log } from '../../base/log.js'
-import { utf8Encode } from '../../base/utf8.js'
 import { digest } from '../../crypto/hashing.js'
 import { type Disk, realDisk } from '../host/disk.js'
 
@@ -39,5 +38,5 @@ export async function takeRootPassword(
 }
 
 function isSame(a: string, b: string): boolean {
-  return timingSafeEqual(digest(utf8Encode(a)), digest(utf8Encode(b)))
+  return timingSafeEqual(digest(Buffer.from(a)), digest(Buffer.from(b)))
 }

@@ -8,7 +8,6 @@
  */
 import { toHex } from '../../base/bytes.js'
 import { messageOf } from '../../base/error-code.js'
-import { utf8Encode } from '../../base/utf8.js'
 import type { Keyring } from '../../consensus/authentication/keyring.js'
 import type { NamedKey } from '../../consensus/authentication/suite.js'
 import { genesisText } from '../../consensus/genesis.js'
@@ -160,7 +159,7 @@ export class ClientList {
   #summarize(): ClientListSummary {
     const acceptsAny = this.#initial.allowAnonymousClients
     const keys = acceptsAny ? [] : this.#listed.map(({ publicKey }) => toHex(publicKey)).sort()
-    return { acceptsAny, count: keys.length, digest: nodeSuite.digest(utf8Encode(keys.join())) }
+    return { acceptsAny, count: keys.length, digest: nodeSuite.digest(Buffer.from(keys.join())) }
   }
 }
 

@@ -4,7 +4,6 @@
  */
 import { toHex } from '../../base/bytes.js'
 import { type Log, SILENT } from '../../base/log.js'
-import { utf8Encode } from '../../base/utf8.js'
 import { protocols } from '../../consensus/protocols.js'
 import { DEFAULT_OPTIONS } from '../../consensus/raft/index.js'
 import { lastEntry } from '../../consensus/raft/log.js'
@@ -31,7 +30,7 @@ const CLOSE_MS_MAX = 60_000
  * directory, so that concurrent `quorate relocate copy` commands derive the same id.
  */
 export function clusterIdOfCopies({ shares }: Relocation): string {
-  return toHex(digest(utf8Encode(shares.toSorted().join())).subarray(0, CLUSTER_ID_BYTES))
+  return toHex(digest(Buffer.from(shares.toSorted().join())).subarray(0, CLUSTER_ID_BYTES))
 }
 
 /** Returns the id of a cluster made of copied directories, as etcd's tools show it. */

@@ -7,7 +7,6 @@ import { setImmediate as nextLoop } from 'node:timers/promises'
 import { suffixOf } from '../../base/bytes.js'
 import { writerAround } from '../../base/margins.js'
 import { SMALL_RESPONSE_BYTES_MAX } from '../../base/response-size.js'
-import { utf8Decode } from '../../base/utf8.js'
 import { AUTH_ERRORS } from '../../machine/auth/errors.js'
 import { needsSpace } from '../../machine/kv/alarms.js'
 import { type CheckedCommands, decodeChecked } from '../../machine/kv/checked-commands.js'
@@ -89,7 +88,7 @@ function isOvertaken(
   if (outcome.type !== 'Result' || outcome.result[0] !== oldRevision.code) return false
   if (identity === undefined || caller.remainingMs() <= 0) return false
   if (!identity.isOfProcess(caller) && (hadUsers || !identity.enabled)) return false
-  const message = utf8Decode(outcome.result.subarray(1))
+  const message = Buffer.from(outcome.result.subarray(1)).toString()
   return message === userEmpty.message || message === oldRevision.message
 }
 

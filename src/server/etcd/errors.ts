@@ -1,5 +1,4 @@
 /** Errors for requests that are not served. They use etcd's texts, which its clients compare. */
-import { utf8Decode } from '../../base/utf8.js'
 import { verdictOfError } from '../../client/verdict.js'
 import { KV_ERRORS, type KvError } from '../../machine/kv/errors.js'
 import type { ReadOutcome, SubmitOutcome } from '../../replica/driver/outcomes.js'
@@ -42,7 +41,7 @@ export function noSpace(): RpcError {
 
 /** Converts the state machine's error, a gRPC code and a UTF-8 text, to an RpcError. */
 export function machineError(code: number, text: Uint8Array): RpcError {
-  const message = utf8Decode(text) ?? ''
+  const message = Buffer.from(text).toString()
   return message === KV_ERRORS.noSpace.message ? noSpace() : new RpcError(codeOf(code), message)
 }
 

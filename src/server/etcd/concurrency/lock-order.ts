@@ -5,7 +5,6 @@
  */
 import { concat } from '../../../base/bytes.js'
 import { latin1Decode } from '../../../base/latin1.js'
-import { utf8Encode } from '../../../base/utf8.js'
 import { LeaseGrantRequest, LeaseGrantResponse } from '../../../gen/etcd/api/etcdserverpb/rpc.js'
 import { CommandTag } from '../../../machine/kv/commands.js'
 import type { WatchHub } from '../../../machine/watch/hub.js'
@@ -57,7 +56,7 @@ export async function joinQueue(
   { lease: asked, value }: { readonly lease: string; readonly value: Uint8Array },
 ): Promise<LockPosition> {
   const lease = await leaseOf(parts, asked, context)
-  const key = concat([prefix, utf8Encode(BigInt(lease).toString(16))])
+  const key = concat([prefix, Buffer.from(BigInt(lease).toString(16))])
   const keys = new Keyspace(parts, context)
   const joining = keys.ifCreatedAt(key, 0, [putOp(key, value, lease)], [getOp(key)])
   const done = await (lease === asked ? joining : joining.catch(failAfterWrite))
