@@ -40,6 +40,7 @@ export async function submitAndAwait(change: AwaitedChange): Promise<void> {
   })
   try {
     for (;;) {
+      // Use the global timer: fake timers in tests do not replace those of `timers/promises`.
       await new Promise((resolve) => setTimeout(resolve, POLL_INTERVAL_MS))
       const seen = await change.poll()
       if (change.isInForce(seen)) return

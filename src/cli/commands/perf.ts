@@ -1,4 +1,5 @@
 /** `check perf`: etcdctl's performance check, with its load and limits. */
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { EtcdClient } from '../../client/etcd/client.js'
 import { CliError, EXIT } from '../errors.js'
 import { note, print } from '../output.js'
@@ -72,7 +73,7 @@ async function write(client: EtcdClient, load: Load, prefix: string): Promise<(n
       const due = began + (next++ * 1_000) / load.rate
       if (due >= end || performance.now() >= end) return
       const early = due - performance.now()
-      if (early > 0) await new Promise((resolve) => setTimeout(resolve, early))
+      if (early > 0) await sleep(early)
       const key = (prefix + String(next)).padEnd(KEY_BYTES, '.')
       const start = performance.now()
       await client.put(key, value).then(

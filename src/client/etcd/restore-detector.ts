@@ -3,6 +3,7 @@
  * revisions that the watch has passed, so the watch would silently skip their changes. A response
  * header only raises a suspicion, because members lag and one cluster can report several ids.
  */
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { ResponseHeader } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { ClientError } from '../errors.js'
 import { rangeRequest } from '../kv.js'
@@ -49,7 +50,7 @@ export class RestoreDetector {
     while (this.#pending.size > 0) {
       const round = [...this.#pending]
       const verdicts = await this.#verdictsOf(round).catch(() => null)
-      if (verdicts === null) await new Promise((resolve) => setTimeout(resolve, RETRY_MS).unref())
+      if (verdicts === null) await sleep(RETRY_MS, null, { ref: false })
       else
         for (const [at, one] of round.entries())
           if (this.#pending.delete(one)) one.onVerdict(verdicts[at] === true)

@@ -85,6 +85,7 @@ async function awaitReports(
     if (machine.appliedIndex >= target) return null
     const why = expired()
     if (why !== null) return why
+    // Use the global timer: fake timers in tests do not replace those of `timers/promises`.
     await new Promise((resolve) => setTimeout(resolve, POLL_INTERVAL_MS).unref())
   }
 }

@@ -1,4 +1,5 @@
 /** Caches the other members' status, and polls it at a limited rate while a dashboard is open. */
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { StatusResponse } from '../../gen/quorate/v1/quorate.js'
 import { quorate } from '../../rpc/services.js'
 import { Code, RpcError } from '../../rpc/status.js'
@@ -70,7 +71,7 @@ export class PeerReports {
         [...this.#peers.values()].map((peer) => this.#ask(peer, metadata)),
       )
     }
-    await Promise.race([this.#answers, after(WAIT_MS_MAX)])
+    await Promise.race([this.#answers, sleep(WAIT_MS_MAX)])
   }
 
   /** Makes the next dashboard request poll the members again. Call it after changing a member. */
@@ -147,8 +148,4 @@ export class PeerReports {
     }
     this.#idle = setTimeout(() => this.close(), IDLE_MS_MAX).unref()
   }
-}
-
-function after(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms))
 }

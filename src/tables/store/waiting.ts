@@ -49,6 +49,7 @@ export class AwaitTrackingPromise<T> extends Promise<T> {
 /** Waits before a retry, with exponential backoff. */
 export function pause(failures: number): Promise<void> {
   const ms = backoffMs(PAUSE_MS_MIN, PAUSE_MS_MAX, failures)
+  // Use the global timer: fake timers in tests do not replace those of `timers/promises`.
   return new Promise((resolve) => setTimeout(resolve, ms))
 }
 
