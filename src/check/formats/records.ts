@@ -1,4 +1,8 @@
-/** Extracts the JSON objects or EDN maps from a history's text, with their line numbers. */
+/**
+ * Extracts the JSON objects or EDN maps from a history's text, with their line numbers. It only finds
+ * where a JSON object ends, and leaves the parsing to JSON.parse. A streaming parser does not fit:
+ * events need line numbers, and this folder is pure, so it imports no package.
+ */
 
 import { messageOf } from '../../base/error-code.js'
 import { HistoryError } from '../history.js'

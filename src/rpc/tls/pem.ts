@@ -176,6 +176,9 @@ function reasonOf(error: unknown): string {
   return text.split(':').at(-1)?.trim() || text
 }
 
+// We read DER ourselves, because `X509Crl` of @peculiar/x509 rejects a list of 5,000 entries by
+// default. With its limit raised, 50,000 entries block the node for over a second, ten times as long.
+
 const INTEGER = 0x02
 const UTC_TIME = 0x17
 const GENERALIZED_TIME = 0x18
