@@ -5,6 +5,8 @@ import { rolldown } from 'rolldown'
 
 /** These would be a sixth of the library's bundle, and are loaded only to create certificates. */
 const RARELY_LOADED = ['@peculiar/x509', 'reflect-metadata']
+/** Only an archive in a bucket loads it. One of its dependencies has no license text to copy. */
+const XML_PARSER = 'fast-xml-parser'
 
 /** Returns files, by default CommonJS. `names` are options of rolldown. */
 export async function bundle(input, names, plugins = []) {
@@ -12,7 +14,7 @@ export async function bundle(input, names, plugins = []) {
     input,
     plugins,
     platform: 'node',
-    external: RARELY_LOADED,
+    external: [...RARELY_LOADED, XML_PARSER],
     // Some modules are loaded late by one entry and at once by another.
     checks: { ineffectiveDynamicImport: false },
   })
