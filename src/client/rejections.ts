@@ -1,13 +1,3 @@
-import { NO_CONNECTION } from '../rpc/link.js'
-
-/**
- * Whether an attempt had too little time to connect. That does not disprove the node's earlier
- * rejection: the client redials a node without a leader, and the last attempt has little time left.
- */
-export function isDialTimeout(reason: string): boolean {
-  return reason.endsWith(NO_CONNECTION)
-}
-
 /** Beyond this many endpoints, the oldest rejection is dropped. Endpoints can come and go. */
 const ENDPOINTS_MAX = 64
 
@@ -18,7 +8,11 @@ const ENDPOINTS_MAX = 64
 export class Rejections<T> {
   readonly #byEndpoint = new Map<string, T>()
 
-  /** Records a node's rejection. Null withdraws it, because the node has since failed otherwise. */
+  /**
+   * Records a node's rejection. Null withdraws it, because the node has since failed otherwise. A
+   * dial timeout is no reason for that: the client redials a node without a leader, and the last
+   * attempt has little time left.
+   */
   note(endpoint: string, rejection: T | null): void {
     this.#byEndpoint.delete(endpoint)
     if (rejection !== null) this.#byEndpoint.set(endpoint, rejection)

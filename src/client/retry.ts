@@ -2,6 +2,7 @@
 
 import { TIMER_MS_MAX } from '../base/timers.js'
 import { backoffMs, type FailureType, mayRepeat, type Repeat } from '../consensus/client/retry.js'
+import { isDialTimeout } from '../rpc/link.js'
 import { Code, type RpcError } from '../rpc/status.js'
 import type { CallObserver } from '../rpc/types.js'
 import type { Channels } from './channels.js'
@@ -10,7 +11,7 @@ import { displayEndpoint } from './endpoints.js'
 import { asReadError, ClientError } from './errors.js'
 import { UNRESPONSIVE_REASON } from './liveness.js'
 import { NO_ANSWER_YET, OPEN_ATTEMPTS_MAX, OpenAttempt } from './open-attempt.js'
-import { isDialTimeout, Rejections } from './rejections.js'
+import { Rejections } from './rejections.js'
 import { verdictOfError } from './verdict.js'
 
 /** The pause after all endpoints were tried. It grows with each round, up to PAUSE_MS_MAX. */

@@ -354,3 +354,8 @@ function whyNot(cause: Error | null, { isShaken, isStale }: Attempt): RpcError {
   const isAbsent = isStale && /^E(CONNREFUSED|HOSTUNREACH|NETUNREACH|TIMEDOUT)$/.test(code)
   return new RpcError(Code.UNAVAILABLE, isAbsent ? text + AT_LAST_ADDRESS : text, {}, 'unsent')
 }
+
+/** Whether a call's failure means that it had too little time to connect. */
+export function isDialTimeout(reason: string): boolean {
+  return reason.endsWith(NO_CONNECTION)
+}
