@@ -34,7 +34,10 @@ class Outage {
   requestedAt = NEVER
   /** When the first such request was sent since one last succeeded. Null if none was sent. */
   unservedSince: number | null = null
-  /** Until this time, only a quiet connection is redialled after a timeout. */
+  /**
+   * The end of the pause after a redial for unserved requests. During the pause, a timeout causes a
+   * redial only if the connection receives no bytes at all.
+   */
   pausedUntil = NEVER
   /** How long requests may go unserved without any redial, because the member is slow. */
   slowMs = 0

@@ -399,7 +399,10 @@ export class WorkQueue {
   }
 }
 
-/** Shrinks a reservation to one copy of a response. Returns null if that is small or exceeds it. */
+/**
+ * Releases a reservation, except for the `bytes` of the finished response, which it returns as a new
+ * one. Returns null if the response is too small to need one, or larger than what was reserved.
+ */
 export function shrunkTo(reservation: Reservation | null, bytes: number): Reservation | null {
   if (reservation === null) return null
   const part = bytes > SMALL_RESPONSE_BYTES_MAX ? reservation.split(bytes) : null

@@ -164,7 +164,8 @@ export class WatchPool {
     }
     this.#calls.replaceToken(stream?.token ?? null).then(
       () => {
-        // Pause only after a rejection, which may recur. A pause lets later writes overtake a watch.
+        // If a server rejected the old token, back off: it may reject the new one too. Otherwise add
+        // the watches at once, or they could miss writes that the application sends in the meantime.
         if (stream !== null) return this.#retry(takeWaiting(), null)
         for (const watch of takeWaiting()) this.add(watch)
       },

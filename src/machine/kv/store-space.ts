@@ -120,8 +120,9 @@ export class StoreSpace {
   }
 
   /**
-   * Like `responseBytes`, for a write that is about to be proposed. Returns 0 if its ranges are only
-   * in branches that it should not take, and have at most `unlikelyBytesMax`.
+   * Estimates the response bytes to reserve for a write that is about to be proposed. Returns 0 for a
+   * transaction whose comparisons now select branches that access only single keys. The comparisons
+   * may change before it is applied, so its other branches must return at most `unlikelyBytesMax`.
    */
   likelyResponseBytes(command: Command, unlikelyBytesMax: number): number {
     if (returnedRanges(command).length === 0) return 0

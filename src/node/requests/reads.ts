@@ -25,7 +25,10 @@ interface Read {
   readonly job: Job
   readonly meter: QueryMeter
   readonly query: Uint8Array
-  /** Who signs the query when it restarts after a wait. Null if it must keep its revision. */
+  /**
+   * The client's identity, which is needed to restart the query on a later state after a wait. Null
+   * for a query from the log: it must finish at the revision at which it began.
+   */
   readonly signer: Signer | null
   /** How many times the response is in memory until it is sent. */
   readonly copies: number
