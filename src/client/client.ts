@@ -66,7 +66,7 @@ import { asUser } from './user-channel.js'
 import { type Verdict, verdictOfError } from './verdict.js'
 
 /** Caps the download of an incident recording. No node stores more than this. */
-const INCIDENT_BYTES_MAX = 256 * 1024 * 1024
+export const INCIDENT_BYTES_MAX: number = 256 * 1024 * 1024
 
 declare global {
   /** Lets applications compile without TypeScript's `esnext.disposable` library. */

@@ -9,7 +9,7 @@ import type { KeyValue } from '../gen/etcd/api/mvccpb/kv.js'
 /** A part ends once it reaches this size, which keeps it below gRPC's 4 MiB message limit. */
 export const PART_BYTES: number = 1024 * 1024
 /** The maximum keys per Range request. This many values of the maximum size fit in one response. */
-const PAGE_KEYS_MAX = 128
+export const PAGE_KEYS_MAX = 128
 
 /**
  * Yields the range in parts. Only the last has `header`, `more` and `count`, and only an empty

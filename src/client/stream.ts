@@ -27,7 +27,7 @@ interface Pending {
 
 /** Limits of one stream message. A node accepts up to 2 MiB, and one command may have 1.5 MiB. */
 const MESSAGE_COMMANDS_MAX = 256
-const MESSAGE_BYTES_MAX = 256 * 1024
+export const MESSAGE_BYTES_MAX: number = 256 * 1024
 /** The interval at which the pending commands are notified that a long response is arriving. */
 const PROGRESS_INTERVAL_MS = 100
 

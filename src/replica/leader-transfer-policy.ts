@@ -3,6 +3,7 @@
  * because it is slow (PROTOCOL 15). Each healthy member advertises an offer to lead, with its
  * priority. Elections ignore offers. Time is counted in periods of one election timeout.
  */
+import { assert } from '../base/assert.js'
 import type { HandOverReason } from '../consensus/contract.js'
 import type { NodeId } from '../consensus/ids.js'
 import type { Delay } from './delays.js'
@@ -16,6 +17,7 @@ const SLOW = { periods: 5, share: 1 / 4 }
  * members slow down together, no candidate is left by the time the leader counts as slow.
  */
 const UNHEALTHY = { periods: 2, share: 1 / 8 }
+assert(UNHEALTHY.periods < SLOW.periods && UNHEALTHY.share < SLOW.share)
 /**
  * A successor must have offered to lead, and kept up, for this many election timeouts. Each
  * transfer attempt doubles the number.

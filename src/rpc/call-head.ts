@@ -6,7 +6,7 @@ import { timeoutMsOf } from './timeout.js'
 import type { Route } from './types.js'
 
 /** Caps a call's timeout at 20 days, because timers are limited to 2^31 ms. */
-const TIMEOUT_MS_MAX = 1_728_000_000
+export const TIMEOUT_MS_MAX = 1_728_000_000
 
 export type CallHead =
   | {

@@ -20,7 +20,7 @@ import type { ChannelState } from './types.js'
 
 const SECURE = 'https://'
 const SOCKET = /^unix(s?):\/\/(.+)$/
-const HEADER_BYTES_MAX = 64 * 1024
+export const HEADER_BYTES_MAX: number = 64 * 1024
 /** The timeout from dialling until HTTP/2 is ready. */
 const DIAL_MS_MAX = 20_000
 /**

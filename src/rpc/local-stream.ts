@@ -1,5 +1,5 @@
 /** One end of an in-process streaming call, with the same flow control as a call over a socket. */
-import { present } from '../base/assert.js'
+import { assert, present } from '../base/assert.js'
 import { copyForApplication } from './program-bytes.js'
 import { Code, RpcError } from './status.js'
 import type { ClientStream, Codec, ServerStream } from './types.js'
@@ -7,6 +7,7 @@ import type { ClientStream, Codec, ServerStream } from './types.js'
 /** At this many unread bytes the writer must wait. Above QUEUED_BYTES_MAX the call fails. */
 const PAUSE_BYTES = 256 * 1024
 const QUEUED_BYTES_MAX = 128 * 1024 * 1024
+assert(PAUSE_BYTES < QUEUED_BYTES_MAX)
 
 interface Owner {
   /** Called when a callback of the server's handler has thrown. */

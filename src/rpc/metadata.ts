@@ -1,7 +1,7 @@
 /** Converts strings into valid HTTP/2 header values. */
 
-/** Longer status texts would exceed the client's limit for headers. */
-const MESSAGE_CHARS_MAX = 2_048
+/** Keeps a status text within our client's limit for headers, even if all of it is escaped. */
+export const MESSAGE_CHARS_MAX = 2_048
 
 /** Replaces characters that are invalid in a header by `?`. Keys ending in `-bin` hold base64. */
 export function headerText(key: string, value: string): string {

@@ -11,7 +11,7 @@ import { isIP } from 'node:net'
 import { systemCode } from '../base/error-code.js'
 
 /** A slower DNS lookup counts as late. This leaves half of a peer's connect timeout for TCP. */
-const LATE_MS = 1_000
+export const LATE_MS = 1_000
 /** The longest that a caller waits for a lookup. The lookup continues, and its result is cached. */
 const WAIT_MS_MAX = 20_000
 /**

@@ -41,7 +41,7 @@ import type {
 const LISTENERS_MAX = 4_096
 const LISTENERS_OF_KEY_MAX = 16
 /** The maximum size of the results in one signed batch, which must fit into one message. */
-const SEALED_BYTES_MAX = 256 * 1024
+export const SEALED_BYTES_MAX: number = 256 * 1024
 /**
  * A result of at least this size is sent once per event loop turn, however often it was requested.
  * Signing it costs more than detecting duplicates.

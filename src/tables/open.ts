@@ -24,7 +24,7 @@ const HABITS = [
 ] as const
 
 /** The timeout for the node's metrics. With the tables' own 5 s, it fits into one 10 s scrape. */
-const NODE_METRICS_MS_MAX = 2_000
+export const NODE_METRICS_MS_MAX = 2_000
 
 /** The options of `createNode` without `machine`, because tables need the key-value store. */
 export type DirectoryOptions = Omit<NodeOptions, 'machine'> | Omit<SoleNodeOptions, 'machine'>

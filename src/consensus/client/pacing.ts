@@ -11,12 +11,12 @@ import { PROBE_BYTES_MAX } from './retry.js'
 import type { ClientState, Misses, Operation, Pacing } from './state.js'
 
 /** The throughput is measured over this time. Without a success in it, the cluster has an outage. */
-const PERIOD_MS = 1_000
+export const PERIOD_MS = 1_000
 /**
  * The bytes in flight are limited to what succeeds in this many periods. A node admits about one
  * period of work, so a smaller window would leave its capacity unused.
  */
-const WINDOW_PERIODS = 1.5
+export const WINDOW_PERIODS = 1.5
 const WINDOW_BYTES_MIN = 4 * 1024 * 1024
 /** An overload lasts if commands have kept missing their deadlines for this long. */
 const LASTING_MS = 700

@@ -43,7 +43,7 @@ const QUEUED_FACTOR_MAX = 10
  * 2. An earlier broadcast is always in flight, so each request is broadcast late.
  * 3. Every request times out, until the primary's trial ends.
  */
-const BEHIND_BROADCAST_SHARE_MAX = 1 / 4
+export const BEHIND_BROADCAST_SHARE_MAX: number = 1 / 4
 /** Under overload, the share of its timeout that an operation may spend in the client's queue. */
 const QUEUED_SHARE_MAX = 1 / 4
 /** Missed deadlines belong to one overload if they are less than this far apart. */

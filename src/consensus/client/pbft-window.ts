@@ -12,14 +12,14 @@ import {
 } from '../send-window.js'
 
 /** The target queueing delay, the same as in a replica's admission control. */
-const QUEUE_MS = 1_000
+export const QUEUE_MS = 1_000
 /** Above this queueing delay, new commands are held until the next response, to batch them. */
 const GATHERING_DELAY_MS = QUEUE_MS / 4
 /**
  * The longest that a command is held for batching. Its broadcast can take 1.1 s more, and a faulty
  * primary can add 3 s without being replaced. The sum has to stay below the default timeout of 5 s.
  */
-const GATHERING_MS_MAX = QUEUE_MS / 2
+export const GATHERING_MS_MAX: number = QUEUE_MS / 2
 /** A command is sent only if this multiple of the expected latency is left before its deadline. */
 const LATENCY_MARGIN = 1.25
 /**

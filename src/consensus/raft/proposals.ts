@@ -15,7 +15,7 @@ const TOO_MANY = 'too many uncommitted requests'
  * Delayed forwarded requests are dropped after this many election timeouts. By then the follower
  * has resent them (replica/driver/forwarding.ts).
  */
-const DELAYED_TIMEOUTS = 8
+export const DELAYED_TIMEOUTS = 8
 
 export function onPropose(
   s: State,

@@ -172,7 +172,7 @@ export function decodeResult(bytes: Uint8Array): Result | null {
 const STEP_KVS = 20
 const STEP_BYTES = 1024 * 1024
 /** A batch of STEP_KVS versions above this size stays as objects, which then take less memory. */
-const PACKED_BYTES_MAX = STEP_KVS * 512
+export const PACKED_BYTES_MAX: number = STEP_KVS * 512
 
 /** Tags of the lists of keys in a RangeResponse and in a DeleteRangeResponse. */
 const KVS_TAG = 0x12

@@ -13,7 +13,7 @@ export const TXN_DEPTH_MAX = 48
  * The scan's limit on one list of a Txn. It is far above TXN_OPS_MAX, so that a list that is
  * slightly too long gets its errors in the same order as in etcd.
  */
-const TXN_LIST_MAX = 1_024
+export const TXN_LIST_MAX = 1_024
 /**
  * Maximum number of operations and comparisons in a whole transaction. etcd only limits each list.
  */

@@ -18,7 +18,7 @@ const BATCH_MS = 100
  * A batch of changes that is applied with more lag than this has an unreliable timestamp. The value
  * exceeds the usual time of a commit plus a heartbeat.
  */
-const LATE_MS = 1_000
+export const LATE_MS = 1_000
 /**
  * The most records (change batches plus lease and user changes) that the journal keeps, enough for
  * over an hour of writes. The oldest are dropped.

@@ -29,7 +29,7 @@ import { PROBED_FILE, TAKEOVER_FILE } from './files.js'
 
 /** How often the lock holder checks its `lock` file. */
 export const REFRESH_INTERVAL_MS = 500
-const PROBE_TIMEOUT_MS = 4 * REFRESH_INTERVAL_MS
+export const PROBE_TIMEOUT_MS: number = 4 * REFRESH_INTERVAL_MS
 const PROBE_INTERVAL_MS = 50
 
 export class HolderFile {

@@ -21,7 +21,7 @@ import { HolderFile, REFRESH_INTERVAL_MS } from './holder-file.js'
  * check that the directory is free. `release` covers a command that was asked to give up the
  * directory, and stops serving before it unlocks. `pause` is the retry interval.
  */
-const WAIT_MS = { pause: 25, look: 100, release: 2_000, max: 30_000 }
+export const WAIT_MS = { pause: 25, look: 100, release: 2_000, max: 30_000 }
 
 /** Locks the data directory. Throws NodeError if another process uses it. */
 export function lockDirectory(path: string, disk: Disk): Promise<Lock> {

@@ -16,7 +16,7 @@ const DIRECTORY_LOST = 'DIRECTORY_LOST'
  * How long a check that no other process has taken the directory stays valid. This is far below the
  * 2 s that such a process waits first (holder-file.ts).
  */
-const CHECK_VALID_MS = 100
+export const CHECK_VALID_MS = 100
 
 export class LockedDisk {
   /** The error message for a data directory that was removed, moved or replaced. */

@@ -21,7 +21,7 @@ const PAGES_MAX = 64
 const PAGES_BYTES_MAX = 32 * 1024 * 1024
 const FETCHES_MAX = 4
 /** A larger revision is treated as compacted, because it could not be sent on any stream. */
-const REVISION_BYTES_MAX = 96 * 1024 * 1024
+export const REVISION_BYTES_MAX: number = 96 * 1024 * 1024
 const AGAIN_MS = 200
 /** Start revision for a request that asks only for the current revision and no changes. */
 const NOTHING = Number.MAX_SAFE_INTEGER

@@ -2,10 +2,12 @@
  * Determines how much memory this process may use and how much of it a node's data may take. The
  * system kills a process that uses more.
  */
+
 import { readFileSync } from 'node:fs'
 import { totalmem } from 'node:os'
 import { dirname, join } from 'node:path/posix'
 import { getHeapStatistics } from 'node:v8'
+import { assert } from '../../base/assert.js'
 
 const MIB = 1024 * 1024
 
@@ -119,6 +121,7 @@ const LOW_AT = 0.85
  * node from switching with every write.
  */
 const ENOUGH_AT = 0.8
+assert(ENOUGH_AT < LOW_AT)
 /** Memory use must grow by this fraction of the limit before the next forced garbage collection. */
 const STEP = 1 / 32
 /**

@@ -18,11 +18,12 @@ import type { Reads } from './reads.js'
 /** Limits the commands that wait behind others of their session, outside the work queue. */
 const BEHIND_BYTES_MAX = 32 * 1024 * 1024
 /**
- * A branch that a transaction should not take needs no reservation up to this share of the budget.
- * If it is taken after all, each of the node's four sessions stops when it is full. Two copies of
- * the responses that fill them still fit into the budget.
+ * A transaction's unlikely branch needs no reservation up to this share of the budget. If such
+ * branches are taken after all, each of the node's sessions stops at `sessionAnswerBytesMax`. The
+ * budget is large enough for the last response of each session. The earlier responses come on top,
+ * and their limit does not shrink with the node's memory.
  */
-const UNLIKELY_SHARE = 1 / 8
+export const UNLIKELY_SHARE: number = 1 / 8
 
 interface Parts {
   readonly store: Pick<KvMachine, 'space'>

@@ -11,11 +11,11 @@ import { isAbandoned, type Job, type Requester, type WorkQueue } from '../../rpc
 import type { LocalReplica, RunningReplica } from '../local-replica.js'
 
 /** A query with more steps is long, and needs a queue slot. The store visits 20 keys per step. */
-const SHORT_STEPS_MAX = 100
+export const SHORT_STEPS_MAX = 100
 /** The steps between two checks of the caller's deadline. A check costs as much as a small step. */
 const STEPS_PER_CHECK = 16
-/** An upper bound on the data that a query has collected after SHORT_STEPS_MAX steps. */
-const SHORT_QUERY_BYTES = 1024 * 1024
+/** An upper bound on the bytes that a query has packed after SHORT_STEPS_MAX steps. */
+export const SHORT_QUERY_BYTES: number = 1024 * 1024
 
 type Signer = Pick<ApplyContext, 'principal'>
 /** A result, or the remaining steps of a query that has pinned its revision. */

@@ -6,7 +6,7 @@ import { CommandTag } from '../../machine/kv/commands.js'
  * The size limit of a command that may skip the queue. It fits a batch of keep-alives, but stops a
  * client from padding such a command to overload the node.
  */
-const URGENT_BYTES_MAX = 48 * 1024
+export const URGENT_BYTES_MAX: number = 48 * 1024
 
 export function isUrgentCommand(command: Uint8Array): boolean {
   if (command.length > URGENT_BYTES_MAX) return false

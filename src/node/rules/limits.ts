@@ -22,7 +22,7 @@ import {
  * Maximum size of a command. With its framing it still fits into a message between members
  * (COMMUNICATOR_LIMITS); a larger one could never be committed and would block the log behind it.
  */
-const REQUEST_BYTES_MAX = 6 * 1024 * 1024
+export const REQUEST_BYTES_MAX: number = 6 * 1024 * 1024
 const RECORDER_BYTES_MIN = 64 * 1024
 
 export function timingOf({ timing }: RawSettings, caller: SettingsSource): Timing {

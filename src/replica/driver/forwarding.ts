@@ -4,7 +4,7 @@ import type { NodeId } from '../../consensus/ids.js'
 import type { DeliveryStatus } from './deliveries.js'
 
 /** The maximum backoff between two attempts to forward a request, in election timeouts. */
-const TIMEOUTS_MAX = 8
+export const TIMEOUTS_MAX = 8
 const NO_TERM = -1
 
 export interface ForwardingContext {

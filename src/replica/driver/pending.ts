@@ -60,7 +60,7 @@ type PendingLimits = Pick<
 const NEVER = -1
 const ELSEWHERE = Number.MAX_SAFE_INTEGER
 /** The target queueing delay of admitted requests, unless the election timeout is shorter. */
-const QUEUE_MS_MAX = 1_000
+export const QUEUE_MS_MAX = 1_000
 /**
  * A request whose callers have all timed out still occupies the admission window for this long, if
  * more than LINGER_BYTES_MIN are in flight.

@@ -12,7 +12,7 @@ import { decodeKeyChange } from '../../consensus/key-change.js'
 import { HAS, PLAIN, VOTES, type Vote } from './encoder.js'
 
 /** A limit on recorded lengths, which is larger than any message between nodes. */
-const BYTES_MAX = 16 * 1024 * 1024
+export const BYTES_MAX: number = 16 * 1024 * 1024
 const SHORT_BYTES_MAX = 64 * 1024
 
 /** Decodes the values in a recording. Its methods throw RangeError for malformed input. */

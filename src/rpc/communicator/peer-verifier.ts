@@ -28,7 +28,7 @@ import type { AddressOwner } from './types.js'
 const QUIET_REFUSALS_MAX = 5
 const UNCONFIRMED_MAX = 8
 /** A rejected process calls again within this time, unless it has exited. */
-const RECALL_MS_MAX = 5_000
+export const RECALL_MS_MAX = 5_000
 
 /** A process that claims to be the peer, and is not verified yet. */
 interface Unconfirmed {

@@ -3,8 +3,8 @@ import type { CallContext } from '../../rpc/types.js'
 import type { HttpPath } from '../methods.js'
 import type { PageRequest } from './requests.js'
 
-/** The body limit for saving a row. A row has up to 1.4 MB, and its JSON is escaped once more. */
-const ROW_BYTES_MAX = 3 * 1024 * 1024
+/** The body limit for saving a row. A row has up to 1 MiB, and its JSON is escaped once more. */
+export const ROW_BYTES_MAX: number = 3 * 1024 * 1024
 
 const REQUESTS = {
   '/dashboard/tables': { isWrite: false },

@@ -26,8 +26,8 @@ import {
  * counting the longest list of each nesting level. Two levels of 10 leave room for 100 comparisons,
  * which are all on one outer level.
  */
-const NESTED_LENGTH = 10
-const NESTED_CONDITIONS_MAX = 100
+export const NESTED_LENGTH = 10
+export const NESTED_CONDITIONS_MAX = 100
 /** The encoding overhead of an operation, in addition to its key and value. */
 const OPERATION_BYTES = 20
 

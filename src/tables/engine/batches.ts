@@ -18,7 +18,7 @@ const FIRST_LENGTH = 16
  * separately. A longer batch may be validated as one key range, which conflicts more often
  * (group.ts).
  */
-const CONTENDED_LENGTH = 40
+export const CONTENDED_LENGTH = 40
 /** After a failure, this many batches must succeed before the failed length is tried again. */
 const CAPPED_BATCHES = 16
 

@@ -2,7 +2,7 @@
 import { types } from 'node:util'
 import { type Place, TablesError } from '../api/errors.js'
 
-const ROW_BYTES_MAX = 1024 * 1024
+export const ROW_BYTES_MAX: number = 1024 * 1024
 const DEPTH_MAX = 100
 const DATE_LENGTH_MAX = 100
 

@@ -7,7 +7,7 @@ import { CRONS, NAME, queueOf, startingWith } from '../format/paths.js'
 import { formatMetricFamily, type Gauges, gaugesText, QUEUES_MAX, readGauges } from './gauges.js'
 
 /** Half of Prometheus's default scrape timeout. */
-const TIMEOUT_MS = 5_000
+export const TIMEOUT_MS = 5_000
 
 export async function metricsOf(
   engine: Engine,

@@ -3,7 +3,7 @@ import { chance, nextInt, pick, seededRandom, shuffled } from '../../base/random
 import type { FaultKind, Settings } from './settings.js'
 
 /** Longer than the default timeout of a call, and than the default claim of a job. */
-const LONG_MS = [16_000, 25_000] as const
+export const LONG_MS = [16_000, 25_000] as const
 
 /** Where a fault is injected. A random time rarely hits a commit, so most wait for an event. */
 export type FaultTrigger =

@@ -33,11 +33,11 @@ const TAKEOVER_WAIT_MS = 3_000
  * How long background work pauses during an outage. The pause outlasts the retry timers of that
  * work, so an otherwise idle process can exit.
  */
-const BACKGROUND_PAUSE_MS = 2_000
+export const BACKGROUND_PAUSE_MS = 2_000
 /** The interval at which `open` polls whether a new member is ready. */
 const JOIN_POLL_INTERVAL_MS = 20
 /** How long to wait for another process to archive our writes. A node waits as long at shutdown. */
-const ARCHIVE_TIMEOUT_MS = 5_000
+export const ARCHIVE_TIMEOUT_MS = 5_000
 const ARCHIVE_POLL_INTERVAL_MS = 100
 /** A new watch that still fails after this time, or at every endpoint, indicates an outage. */
 const FAILOVER_MS = 4_000

@@ -3,7 +3,7 @@ import { scheduler } from 'node:timers/promises'
 import { backoffMs } from '../../consensus/client/retry.js'
 
 const PAUSE_MS_MIN = 10
-const PAUSE_MS_MAX = 500
+export const PAUSE_MS_MAX = 500
 
 /** True if Jest or Vitest has replaced this timer function with a fake one. */
 export function isFakeTimer(timer: object): boolean {
