@@ -3,7 +3,6 @@
  * revisions that the watch has passed, so the watch would silently skip their changes. A response
  * header only raises a suspicion, because members lag and one cluster can report several ids.
  */
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { ResponseHeader } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { ClientError } from '../errors.js'
 import { rangeRequest } from '../kv.js'
@@ -50,7 +49,8 @@ export class RestoreDetector {
     while (this.#pending.size > 0) {
       const round = [...this.#pending]
       const verdicts = await this.#verdictsOf(round).catch(() => null)
-      if (verdicts === null) await sleep(RETRY_MS, null, { ref: false })
+      // Use the global timer: fake timers in tests do not replace those of `timers/promises`.
+      if (verdicts === null) await new Promise((resolve) => setTimeout(resolve, RETRY_MS).unref())
       else
         for (const [at, one] of round.entries())
           if (this.#pending.delete(one)) one.onVerdict(verdicts[at] === true)
