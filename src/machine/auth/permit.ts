@@ -7,6 +7,7 @@ import type { PutRequest, RequestOp, TxnRequest } from '../../gen/etcd/api/etcds
 import { isAlarmQuery } from '../kv/alarm-commands.js'
 import type { Command } from '../kv/commands.js'
 import type { KvError } from '../kv/errors.js'
+import { ABOVE_ALL_KEYS, intervalWith } from '../kv/intervals.js'
 import { keyRange } from '../kv/range.js'
 import type { KeyRange, Store } from '../kv/store.js'
 import type { Caller } from './caller.js'
@@ -14,7 +15,7 @@ import { AUTH_ERRORS } from './errors.js'
 import { type AuthRequest, isAuthQuery } from './requests.js'
 import { type Access, allows, BACKUP_ROLE, type Rights } from './rights.js'
 
-type State = Pick<Store, 'auth' | 'leases'>
+type State = Pick<Store, 'auth' | 'leases' | 'versions'>
 
 /** The range of all keys. It can start at '\0' because keys are never empty. */
 const ALL_KEYS: KeyRange = { key: '\0', end: null }
@@ -174,8 +175,16 @@ class Check {
   /** Whether the user has this access to all keys of the lease. True for an unknown lease. */
   #lease(access: Access, id: string): boolean {
     if (access === 'write' && this.#writable.has(id)) return true
-    for (const key of this.#state.leases.get(id)?.keys ?? [])
-      if (!allows(this.#rights, access, { key, end: '' })) return false
+    const { leases, versions } = this.#state
+    if (leases.get(id) === null) return true
+    // The keys are sorted, so skip all that the same interval of permissions covers.
+    let [key] = versions.attached(id, '', 1)
+    while (key !== undefined) {
+      const interval = intervalWith(this.#rights[access], key)
+      if (interval === null) return false
+      if (interval.high === ABOVE_ALL_KEYS) break
+      key = versions.attached(id, interval.high, 1)[0]
+    }
     if (access === 'write') this.#writable.add(id)
     return true
   }

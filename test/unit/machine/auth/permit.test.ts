@@ -1,11 +1,13 @@
 /** Permissions of users. Most of these cases were vulnerabilities of etcd. */
-import { describe, expect, test } from 'vitest'
+import fc from 'fast-check'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { encodeCall } from '../../../../src/machine/auth/caller.js'
 import {
   COMMAND_BYTES_MAX,
   CommandTag,
   encodeCommand,
 } from '../../../../src/machine/kv/commands.js'
+import { PagedVersions } from '../../../../src/machine/kv/paged-versions.js'
 import { command, compare, del, op, put, range, txn } from '../helpers.js'
 import { auth, enabled, FEATURES, READ, READWRITE, WRITE } from './helpers.js'
 
@@ -78,6 +80,33 @@ describe('leases', () => {
     expect(may(command.keepAlive('8'))).toBe(true)
     expect(may(command.revoke('8'))).toBe(true)
     expect(as('ann', command.revoke('9'))).toBe('5 etcdserver: requested lease not found')
+  })
+
+  test('are renewed exactly by a user who may write each of their keys', () => {
+    const keys = fc.constantFrom('a', 'a\0', 'aa', 'b', 'b\0', 'c', 'd')
+    const ranges = fc.tuple(keys, fc.oneof(keys, fc.constantFrom('', '\0')))
+    const isSame = (granted: [string, string][], attached: string[]) => {
+      const { as, root } = enabled()
+      // An empty range may be rejected.
+      for (const [key, end] of granted) as('root', auth.grant('some', WRITE, key, end))
+      root(command.grant('7', 60), command.grant('70', 60))
+      root(command.put(put({ key: '!', lease: '70' })))
+      const mayWrite = attached.every((key) => as('ann', command.put(put({ key }))) !== DENIED)
+      root(...attached.map((key) => command.put(put({ key, lease: '7' }))))
+      expect(as('ann', command.keepAlive('7')) !== DENIED).toBe(mayWrite)
+    }
+    const few = { maxLength: 4 }
+    fc.assert(fc.property(fc.array(ranges, few), fc.array(keys, few), isSame), { seed: 1 })
+  })
+
+  test('are checked by reading one key for each permission', () => {
+    const { may, put1, root } = withKeys()
+    root(auth.grant('some', WRITE, 'k', 'l'), command.grant('7', 60), put1('w', '7'))
+    for (let i = 0; i < 200; i++) root(put1(`k${i}`, '7'))
+    const attached = vi.spyOn(PagedVersions.prototype, 'attached')
+    onTestFinished(() => attached.mockRestore())
+    expect(may(command.keepAlive('7'))).toBe(true)
+    expect(attached.mock.results.flatMap(({ value }) => value)).toEqual(['k0', 'w'])
   })
 
   test('show their keys only to users who may read them', () => {
