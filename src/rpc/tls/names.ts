@@ -4,10 +4,20 @@ import { reverse } from 'node:dns/promises'
 import { isIP } from 'node:net'
 import { SYSTEM_RESOLVER } from '../resolver.js'
 
+/**
+ * Parsing a certificate costs several times as much as a request. An entry lasts as long as the
+ * connection that holds its certificate, which cannot change because renegotiation is disabled.
+ */
+const COMMON_NAMES = new WeakMap<X509Certificate, string>()
+
 /** Returns the common name, or an empty string. */
 export function commonNameOf(certificate: X509Certificate): string {
+  const known = COMMON_NAMES.get(certificate)
+  if (known !== undefined) return known
   // The text in `subject` escapes characters such as +. The last CN counts, as in Go.
-  return [certificate.toLegacyObject().subject?.CN ?? ''].flat().at(-1) ?? ''
+  const name = [certificate.toLegacyObject().subject?.CN ?? ''].flat().at(-1) ?? ''
+  COMMON_NAMES.set(certificate, name)
+  return name
 }
 
 /** Whether the certificate is valid for this server name or address. Ignores the common name. */

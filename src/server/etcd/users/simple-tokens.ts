@@ -10,6 +10,8 @@ import type { TokenListener } from '../../../machine/auth/auth-commands.js'
 export const TOKEN_TTL_MS = 300_000
 /** The maximum number of tokens. Beyond it, the least recently used one is evicted. */
 const TOKENS_MAX = 100_000
+/** Size of the cache of digests. When it is full, it is cleared. */
+const DIGESTS_MAX = 10_000
 const LETTERS = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz'
 const SECRET_LETTERS = 16
 const TOKEN = /^([A-Za-z]{16})\.([0-9]{1,16})$/
@@ -35,6 +37,11 @@ export interface SimpleTokensOptions {
 export class SimpleTokens implements TokenListener {
   /** Logins by digest, least recently used first. */
   readonly #logins = new Map<string, Login>()
+  /**
+   * The digests of secrets that were valid, because each request is identified several times. A
+   * digest grants nothing: only `#logins` decides whether a token is still valid.
+   */
+  readonly #digests = new Map<string, string>()
   readonly #options: SimpleTokensOptions
 
   constructor(options: SimpleTokensOptions) {
@@ -59,13 +66,20 @@ export class SimpleTokens implements TokenListener {
   /** Returns the token's user and prolongs the token, or returns null if it is not valid here. */
   userOf(token: string): string | null {
     const [, secret = '', index = ''] = TOKEN.exec(token) ?? []
-    const digest = digestOf(secret)
+    const cached = this.#digests.get(secret)
+    const digest = cached ?? digestOf(secret)
     const login = this.#logins.get(digest)
     if (login === undefined || String(login.index) !== index) return null
     this.#logins.delete(digest)
     if (login.until <= this.#options.now()) return null
     this.#keep(digest, login)
+    if (cached === undefined) this.#cacheDigest(secret, digest)
     return login.user
+  }
+
+  #cacheDigest(secret: string, digest: string): void {
+    if (this.#digests.size >= DIGESTS_MAX) this.#digests.clear()
+    this.#digests.set(secret, digest)
   }
 
   #keep(digest: string, { user, index }: Pick<Login, 'user' | 'index'>): void {
