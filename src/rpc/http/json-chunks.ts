@@ -3,15 +3,14 @@
  * megabytes of heap at once, and a leader that blocks for that long loses its leadership. Adjacent
  * short fields are converted together, as a message of their own. A long field is split in turn.
  */
-import { type DescField, type DescMessage, type JsonObject, ScalarType } from '@bufbuild/protobuf'
+import { type DescField, type DescMessage, ScalarType } from '@bufbuild/protobuf'
 import { BinaryReader, WireType } from '@bufbuild/protobuf/wire'
+import { base64Of, jsonFieldsOf } from './json-fields.js'
 
 /** How many bytes are converted to JSON at a time: about 10 ms of work for small items. */
 export const JSON_CHUNK_BYTES: number = 64 * 1024
 /** A multiple of three, so that only the last part of a base64 text has padding. */
 const BASE64_CHUNK_BYTES = (3 * JSON_CHUNK_BYTES) / 4
-
-type ToJson = (schema: DescMessage, message: Uint8Array) => JsonObject
 
 /** Adjacent encoded fields, or the content of one long field. */
 interface Piece {
@@ -23,13 +22,9 @@ interface Piece {
  * Yields a message's JSON text in parts, and converts each only when it is pulled. The items of a
  * repeated field must be adjacent, as every encoder writes them.
  */
-export function* jsonChunks(
-  schema: DescMessage,
-  message: Uint8Array,
-  toJson: ToJson,
-): Generator<string> {
+export function* jsonChunks(schema: DescMessage, message: Uint8Array): Generator<string> {
   let chunk = ''
-  for (const text of messageText(schema, message, toJson)) {
+  for (const text of messageText(schema, message)) {
     chunk += text
     if (chunk.length < JSON_CHUNK_BYTES) continue
     yield chunk
@@ -38,11 +33,12 @@ export function* jsonChunks(
   if (chunk !== '') yield chunk
 }
 
-function* messageText(schema: DescMessage, message: Uint8Array, toJson: ToJson): Iterable<string> {
+function* messageText(schema: DescMessage, message: Uint8Array): Iterable<string> {
   let lastName: string | null = null
   /** Closes the last field, if it is an array. */
   let closing = ''
-  const beforeValue = (name: string, isList: boolean): string => {
+  const beforeValue = ({ name, fieldKind }: DescField): string => {
+    const isList = fieldKind === 'list'
     if (isList && name === lastName) return ','
     const text = `${lastName === null ? '' : `${closing},`}"${name}":${isList ? '[' : ''}`
     lastName = name
@@ -52,25 +48,19 @@ function* messageText(schema: DescMessage, message: Uint8Array, toJson: ToJson):
   yield '{'
   for (const { field, bytes } of pieces(schema, message)) {
     if (field === null) {
-      for (const [name, value] of Object.entries(toJson(schema, bytes))) {
-        const [json, isList] = [JSON.stringify(value), Array.isArray(value)]
-        yield beforeValue(name, isList) + (isList ? json.slice(1, -1) : json)
-      }
+      for (const one of jsonFieldsOf(schema, bytes)) yield beforeValue(one.field) + one.text
       continue
     }
-    yield beforeValue(field.name, field.fieldKind === 'list')
-    yield* field.message === undefined
-      ? bytesText(bytes)
-      : messageText(field.message, bytes, toJson)
+    yield beforeValue(field)
+    yield* field.message === undefined ? bytesText(bytes) : messageText(field.message, bytes)
   }
   yield `${closing}}`
 }
 
-function* bytesText({ buffer, byteOffset, length }: Uint8Array): Iterable<string> {
-  const bytes = Buffer.from(buffer, byteOffset, length)
+function* bytesText(bytes: Uint8Array): Iterable<string> {
   yield '"'
-  for (let at = 0; at < length; at += BASE64_CHUNK_BYTES)
-    yield bytes.toString('base64', at, at + BASE64_CHUNK_BYTES)
+  for (let at = 0; at < bytes.length; at += BASE64_CHUNK_BYTES)
+    yield base64Of(bytes.subarray(at, at + BASE64_CHUNK_BYTES))
   yield '"'
 }
 

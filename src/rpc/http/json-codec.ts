@@ -6,18 +6,16 @@
 import {
   type DescField,
   type DescMessage,
-  fromBinary,
   fromJson,
   type JsonObject,
   type JsonValue,
   ScalarType,
   toBinary,
-  toJson,
 } from '@bufbuild/protobuf'
-import { assert } from '../../base/assert.js'
 import { messageOf } from '../../base/error-code.js'
 import { Code, RpcError } from '../status.js'
 import { jsonChunks } from './json-chunks.js'
+import { jsonOf } from './json-fields.js'
 import { JsonProblem, splitJson } from './json-text.js'
 
 /** The maximum length of a 64-bit integer in decimal, including its sign. */
@@ -63,19 +61,13 @@ export function jsonCodec(request: DescMessage, response: DescMessage): JsonCode
       splitJson(body, messagesMax).map((text) => readMessage(request, text)),
     write: (message) => {
       requireFits(message)
-      return JSON.stringify(jsonOf(response, message))
+      return jsonOf(response, message)
     },
     writeInChunks: (message) => {
       requireFits(message)
-      return jsonChunks(response, message, jsonOf)
+      return jsonChunks(response, message)
     },
   }
-}
-
-function jsonOf(schema: DescMessage, message: Uint8Array): JsonObject {
-  const json = toJson(schema, fromBinary(schema, message), { useProtoFieldName: true })
-  assert(isObject(json), 'a message is an object')
-  return json
 }
 
 function readMessage(schema: DescMessage, text: string): Uint8Array {
@@ -126,8 +118,25 @@ function knownIn(field: DescField, value: JsonValue): JsonValue {
   }
   if (Array.isArray(value) && value.length > ITEMS_MAX)
     throw new JsonProblem(`cannot decode ${field} from JSON: more than ${ITEMS_MAX} items`)
+  if (
+    typeof value === 'string' &&
+    field.fieldKind === 'scalar' &&
+    field.scalar === ScalarType.BYTES
+  )
+    return decodedIfCanonical(value)
   if (schema === undefined) return value
   return Array.isArray(value) ? value.map((one) => known(schema, one)) : known(schema, value)
+}
+
+/**
+ * Decodes base64 natively, which is many times faster than the protobuf library. `fromJson` accepts
+ * the bytes in place of their text. Node's decoder skips invalid characters, so any text that the
+ * bytes do not encode back to is left for the library to decode or reject.
+ */
+function decodedIfCanonical(text: string): JsonValue {
+  const bytes = Buffer.from(text, 'base64')
+  const isCanonical = bytes.toString('base64') === text || bytes.toString('base64url') === text
+  return isCanonical ? (bytes as unknown as JsonValue) : text
 }
 
 /** Whether the field is a 64-bit integer, whose length is checked as parsing is superlinear. */

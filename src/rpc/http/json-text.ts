@@ -61,9 +61,12 @@ function tooMany(valuesMax: number): string {
 
 /** Returns the position of the closing quote, or the end of the text. */
 function endOfString(text: string, from: number): number {
-  let at = from + 1
-  while (at < text.length && text[at] !== '"') at += text[at] === '\\' ? 2 : 1
-  return at
+  for (let at = text.indexOf('"', from + 1); at !== -1; at = text.indexOf('"', at + 1)) {
+    let backslashes = 0
+    while (text[at - backslashes - 1] === '\\') backslashes++
+    if (backslashes % 2 === 0) return at
+  }
+  return text.length
 }
 
 function endOfNumber(text: string, from: number): number {

@@ -1,5 +1,8 @@
+import { base64Decode } from '@bufbuild/protobuf/wire'
+import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import {
+  PutRequest,
   RangeResponse,
   type ResponseOp,
   TxnResponse,
@@ -7,6 +10,7 @@ import {
 import { etcdBindings } from '../../../src/rpc/http/bindings.js'
 import { JSON_CHUNK_BYTES } from '../../../src/rpc/http/json-chunks.js'
 import type { JsonCodec } from '../../../src/rpc/http/json-codec.js'
+import { splitJson } from '../../../src/rpc/http/json-text.js'
 import { Code } from '../../../src/rpc/status.js'
 import { b } from '../machine/helpers.js'
 
@@ -71,4 +75,33 @@ it.each([
   ],
 ])('writes a transaction with %s in bounded chunks', (_, responses) => {
   expectBoundedChunks(txn, TxnResponse.encode(txnOf(...responses())).finish())
+})
+
+it('decodes and rejects the same base64 as the protobuf library', () => {
+  const outcomeOf = (decode: () => Uint8Array) => {
+    try {
+      return [...decode()]
+    } catch (error) {
+      return String(error).match(/invalid base64 string$/)?.[0] ?? error
+    }
+  }
+  const put = codecOf('KV/Put')
+  const isSame = (value: string) => {
+    const read = () => PutRequest.decode(put.read(JSON.stringify({ value }), 1)[0]!).value
+    expect(outcomeOf(read)).toEqual(outcomeOf(() => base64Decode(value)))
+  }
+  // Node's decoder reads the low byte of a character, so it takes U+0141 for an A.
+  const unit = fc.constantFrom(...'AAQQgw9+/-_== \n\f!é\u0141')
+  const texts = fc.oneof(fc.base64String(), fc.string({ unit, maxLength: 8 }))
+  fc.assert(fc.property(texts, isSame), { seed: 1, numRuns: 1_000 })
+})
+
+it('finds the end of a string that has quotes and backslashes', () => {
+  const texts = fc.string({ unit: fc.constantFrom(...'\\"}a') })
+  const isSplit = (all: string[]) => {
+    const values = all.map((key) => JSON.stringify({ key }))
+    expect(splitJson(values.join(''), values.length)).toEqual(values)
+  }
+  fc.assert(fc.property(fc.array(texts), isSplit), { seed: 1 })
+  expect(splitJson('{"a\\"}{}', 1)).toEqual(['{"a\\"}{}'])
 })
