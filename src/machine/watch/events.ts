@@ -79,25 +79,36 @@ export function eventOf(version: Version, withPrevious: boolean, compactRevision
   }
 }
 
+interface SharedEvents {
+  /** The sum of `eventSize`. */
+  readonly bytes: number
+  /** One array for the same changes, so that it is encoded once. Do not modify it. */
+  readonly events: Event[]
+}
+
 /** Two event caches: without and with previous values. Watchers of the same keys share an entry. */
 const SHARED = [
-  new WeakMap<readonly Version[], Event[]>(),
-  new WeakMap<readonly Version[], Event[]>(),
+  new WeakMap<readonly Version[], SharedEvents>(),
+  new WeakMap<readonly Version[], SharedEvents>(),
 ] as const
 
-/** Returns one shared array for the same changes, so it is encoded once. Do not modify it. */
+/** Returns the events of the changes, or null if they have more than `bytesMax`. */
 export function sharedEventsOf(
   versions: readonly Version[],
   withPrevious: boolean,
   compactRevision: number,
-): Event[] {
-  const shared = SHARED[withPrevious ? 1 : 0]
-  let events = shared.get(versions)
-  if (events === undefined) {
-    events = versions.map((version) => eventOf(version, withPrevious, compactRevision))
-    shared.set(versions, events)
-  }
-  return events
+  bytesMax: number,
+): SharedEvents | null {
+  const cache = SHARED[withPrevious ? 1 : 0]
+  const known = cache.get(versions)
+  if (known !== undefined) return known.bytes > bytesMax ? null : known
+  let bytes = 0
+  for (const version of versions) bytes += eventSize(version, withPrevious, compactRevision)
+  if (bytes > bytesMax) return null
+  const events = versions.map((version) => eventOf(version, withPrevious, compactRevision))
+  const shared = { bytes, events }
+  cache.set(versions, shared)
+  return shared
 }
 
 export function keyValueOf(version: Version): KeyValue {

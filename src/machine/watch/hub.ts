@@ -15,6 +15,7 @@ import { Batch } from './batch.js'
 import { CatchUpQueue } from './catch-up-queue.js'
 import { type BatchLimits, batchSince, type WatchSource } from './events.js'
 import { LargeRevisions } from './large-revision.js'
+import { SharedBatches, type SharedBatchLimits } from './shared-batches.js'
 import {
   passesFilters,
   type Watcher,
@@ -24,7 +25,7 @@ import {
 } from './watcher.js'
 import { WatcherIndex } from './watcher-index.js'
 
-export interface WatchLimits extends BatchLimits {
+export interface WatchLimits extends BatchLimits, SharedBatchLimits {
   /** Length of a slice of work, after which other work gets its turn. */
   readonly sliceMs: number
   /**
@@ -39,6 +40,8 @@ export const WATCH_LIMITS: WatchLimits = {
   batchBytes: 1024 * 1024,
   sliceMs: 5,
   savedEventsMax: 10_000,
+  sharedBatchesMax: 256,
+  sharedBytesMax: 16 * 1024 * 1024,
 }
 
 export interface WatchStats {
@@ -66,6 +69,7 @@ export class WatchHub {
   readonly #inStep = new WatcherIndex()
   readonly #catchingUp = new CatchUpQueue()
   readonly #large: LargeRevisions
+  readonly #shared: SharedBatches
   /** All synced watchers have received the events up to this revision. */
   #sentRevision: number
   #round: Round | null = null
@@ -87,6 +91,7 @@ export class WatchHub {
     this.#now = host.now
     this.#limits = limits
     this.#large = new LargeRevisions(source, limits)
+    this.#shared = new SharedBatches(source, limits)
     this.#sentRevision = source.revision
   }
 
@@ -133,7 +138,7 @@ export class WatchHub {
 
   remove(watcher: Watcher): void {
     this.#large.forget(watcher)
-    this.#catchingUp.remove(watcher)
+    this.#endCatchUp(watcher)
     this.#inStep.remove(watcher)
   }
 
@@ -179,6 +184,7 @@ export class WatchHub {
    */
   restored(): void {
     this.#large.forget(null)
+    this.#shared.clear()
     this.changed()
   }
 
@@ -331,7 +337,7 @@ export class WatchHub {
 
   #send(watcher: Watcher, own: readonly Version[], revision: number): void {
     this.#eventsSent += own.length
-    watcher.sink.events(watcher, keepValues(own), revision)
+    watcher.sink.events(watcher, own, revision)
   }
 
   #catchUp(until: number): void {
@@ -343,12 +349,15 @@ export class WatchHub {
   }
 
   #catchUpOne(watcher: Watcher): void {
+    const shared = this.#shared.find(watcher)
+    if (shared !== undefined) return this.#caughtUp(watcher, shared.events, shared.through)
+    const from = watcher.next
     this.#skipQuietRevisions(watcher)
     if (this.#large.has(watcher.next)) {
       const ended = this.#large.goOn(watcher)
       if (ended === null) return
       if (ended.isBegun && ended.own.length === 0) this.#send(ended.watcher, [], ended.revision)
-      this.#caughtUp(ended.watcher, ended.own, ended.revision)
+      this.#caughtUp(ended.watcher, keepValues(ended.own), ended.revision)
       return
     }
     const events = batchSince(this.#source, watcher.next, this.#limits)
@@ -357,12 +366,16 @@ export class WatchHub {
       return
     }
     if (events === null) {
-      this.#catchingUp.remove(watcher)
+      this.#endCatchUp(watcher)
       watcher.sink.compacted(watcher, this.#source.compactRevision)
       return
     }
-    const own = events.filter((version) => wantsEvent(watcher, version))
-    this.#caughtUp(watcher, own, events[events.length - 1]?.mod ?? null)
+    const last = events.at(-1)
+    if (last === undefined) return this.#caughtUp(watcher, [], null)
+    const through = Math.min(last.mod, this.#shared.commonEnd(watcher))
+    const own = keepValues(events.filter((one) => one.mod <= through && wantsEvent(watcher, one)))
+    if (own.length > 0 && this.#catchingUp.size > 1) this.#shared.add(watcher, from, through, own)
+    this.#caughtUp(watcher, own, through)
   }
 
   /** Sends a watcher its events, and advances it past `revision` unless that is null. */
@@ -372,8 +385,15 @@ export class WatchHub {
       if (own.length > 0) this.#send(watcher, own, revision)
     }
     // The watcher becomes synced once it is past the batch that is being delivered.
-    if ((revision === null || watcher.next > this.#roundEnd) && this.#catchingUp.remove(watcher))
+    if ((revision === null || watcher.next > this.#roundEnd) && this.#endCatchUp(watcher))
       this.#inStep.add(watcher)
+  }
+
+  /** Returns false if the watcher was not catching up. */
+  #endCatchUp(watcher: Watcher): boolean {
+    if (!this.#catchingUp.remove(watcher)) return false
+    if (this.#catchingUp.size === 0) this.#shared.clear()
+    return true
   }
 
   /**

@@ -161,17 +161,16 @@ export class WatchStream implements WatchSink {
       return this.#sendLarge(watcher, large.parts, revision)
     }
     const { compactRevision } = this.#parts.source
-    const size = (version: Version) => eventSize(version, watcher.prevKv, compactRevision)
-    let bytes = 0
-    for (const version of events) bytes += size(version)
-    if (bytes > bytesAtOnceMax(watcher)) return this.#sendPaced(watcher, events, revision)
+    const shared = sharedEventsOf(events, watcher.prevKv, compactRevision, bytesAtOnceMax(watcher))
+    if (shared === null) return this.#sendPaced(watcher, events, revision)
     if (watcher.progressNotify) this.#notified.add(watcher)
-    const all = sharedEventsOf(events, watcher.prevKv, compactRevision)
+    const { events: all, bytes } = shared
     if (!watcher.fragment || bytes <= FRAGMENT_BYTES) {
       const header = this.#parts.headers.of(revision)
       this.#write(newWatchResponse(header, watcher.id, all))
       return
     }
+    const size = (version: Version) => eventSize(version, watcher.prevKv, compactRevision)
     let from = 0
     for (const { length } of parted(events, size)) {
       from += length
