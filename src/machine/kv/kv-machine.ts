@@ -186,6 +186,11 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
     return this.#store.alarms.list()
   }
 
+  /** Returns a lease's remaining time as of the last entry, or 0 if it does not exist. */
+  leaseLeftMs(id: string): number {
+    return Math.max(0, (this.#store.leases.get(id)?.deadline ?? 0) - this.#time)
+  }
+
   /** A read-only view of the leases. */
   get leases(): Pick<Leases, 'size' | 'all'> {
     return this.#store.leases

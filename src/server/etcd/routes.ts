@@ -34,7 +34,7 @@ export interface EtcdParts extends MemberView, Pick<WatchParts, 'refuses'> {
   readonly headers: Headers
   readonly ids: EtcdIds
   /** This member's view of the store, and the source of its changes. */
-  readonly store: WatchSource & StoreView & Partial<Pick<KvMachine, 'readPart'>>
+  readonly store: WatchSource & StoreView & Partial<Pick<KvMachine, 'readPart' | 'leaseLeftMs'>>
   readonly space: SpaceGuard
   readonly defragmenter?: CommandParts['defragmenter']
   readonly checked?: CommandParts['checked']
@@ -75,6 +75,7 @@ export function etcdRoutesOf(parts: EtcdParts): Route[] {
     ...leaseRoutes({
       ...commands,
       ...timed,
+      leaseLeftMs: store.leaseLeftMs?.bind(store),
       ...(users === null ? {} : { ownBackend: users.ownBackend }),
     }),
     ...watchRoutes({ ...parts, ...identity, source: store, caughtUp }),

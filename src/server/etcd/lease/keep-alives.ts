@@ -1,6 +1,7 @@
 /**
- * Batches the keep-alives of all of a node's streams: those of one event loop turn become one
- * command. At the limit of commands in flight, new keep-alives wait for the next batch.
+ * Batches the keep-alives of all of a node's streams. All waiting keep-alives become one command
+ * as soon as one of them is due (keep-alive-delays.ts), unless too many commands are in flight. A
+ * response follows the commit, so a delay never shortens the time that it promises.
  */
 
 import type {
@@ -15,6 +16,7 @@ import type { ServerStream } from '../../../rpc/types.js'
 import type { EtcdBackend } from '../backend.js'
 import { answerOf } from '../commands.js'
 import type { Headers } from '../header.js'
+import { KeepAliveDelays, type KeepAliveHistory } from './keep-alive-delays.js'
 
 export type KeepAliveOutcome =
   /** `ttl`: seconds from now on; 0 if the lease does not exist. */
@@ -23,42 +25,70 @@ export type KeepAliveOutcome =
 const INFLIGHT_MAX = 4
 /** Maximum number of waiting keep-alives. More are rejected. */
 const WAITING_MAX = 200_000
+/** This many keep-alives are sent without delay, so that a delay does not pause a stream. */
+const DELAYED_MAX = 256
+/** The timer is not restarted for a keep-alive that is due at most this much earlier. */
+const TIMER_SLACK_MS = 1
 
 interface PendingKeepAlive {
   readonly id: string
+  readonly history: KeepAliveHistory
   readonly done: (outcome: KeepAliveOutcome) => void
 }
 
 export class KeepAlives {
   readonly #backend: EtcdBackend
-  readonly #soon: (task: () => void) => void
+  readonly #delays: KeepAliveDelays
   #waiting: PendingKeepAlive[] = []
-  #due = false
+  /** When the waiting keep-alives must be sent. Infinity if there are none. */
+  #dueAt = Number.POSITIVE_INFINITY
+  /** Set while the waiting keep-alives are delayed. */
+  #timer: NodeJS.Timeout | null = null
+  #isScheduled = false
   #inflight = 0
 
-  constructor(backend: EtcdBackend, soon: (task: () => void) => void) {
+  constructor(backend: EtcdBackend, leaseLeftMs: (id: string) => number) {
     this.#backend = backend
-    this.#soon = soon
+    this.#delays = new KeepAliveDelays(leaseLeftMs)
   }
 
   /** Queues a keep-alive for the lease. Calls `done` once, asynchronously. */
-  ask(id: string, done: (outcome: KeepAliveOutcome) => void): void {
+  ask(id: string, history: KeepAliveHistory, done: (outcome: KeepAliveOutcome) => void): void {
     if (this.#waiting.length >= WAITING_MAX) {
       const error = new RpcError(Code.RESOURCE_EXHAUSTED, 'etcdserver: too many requests')
-      this.#soon(() => done(error))
+      setImmediate(() => done(error))
       return
     }
-    this.#waiting.push({ id, done })
+    this.#waiting.push({ id, history, done })
+    const now = performance.now()
+    const delayMs = this.#delays.arrived(id, history, now)
+    if (delayMs === 0 || this.#waiting.length >= DELAYED_MAX) this.#endDelay()
+    else if (now + delayMs < this.#dueAt - TIMER_SLACK_MS) {
+      this.#dueAt = now + delayMs
+      if (this.#timer !== null) clearTimeout(this.#timer)
+      this.#timer = setTimeout(() => {
+        this.#delays.elapsed(this.#waiting.length, performance.now())
+        this.#endDelay()
+      }, delayMs)
+    }
+  }
+
+  #endDelay(): void {
+    if (this.#timer !== null) clearTimeout(this.#timer)
+    this.#timer = null
+    this.#dueAt = Number.NEGATIVE_INFINITY
     this.#schedule()
   }
 
   #schedule(): void {
-    if (this.#due || this.#inflight >= INFLIGHT_MAX || this.#waiting.length === 0) return
-    this.#due = true
-    this.#soon(() => {
-      this.#due = false
+    if (this.#isScheduled || this.#timer !== null) return
+    if (this.#inflight >= INFLIGHT_MAX || this.#waiting.length === 0) return
+    this.#isScheduled = true
+    setImmediate(() => {
+      this.#isScheduled = false
       const batch = this.#waiting.slice(0, KEEP_ALIVES_MAX)
       this.#waiting = this.#waiting.slice(KEEP_ALIVES_MAX)
+      if (this.#waiting.length === 0) this.#dueAt = Number.POSITIVE_INFINITY
       this.#inflight++
       void this.#order(batch).finally(() => {
         this.#inflight--
@@ -72,11 +102,18 @@ export class KeepAlives {
     const ids = batch.map(({ id }) => id)
     const message = LeaseKeepAlives.encode({ ids }).finish()
     const command = encodeCommand(CommandTag.LEASE_KEEP_ALIVE, message)
+    const sentAt = performance.now()
+    this.#delays.sent(sentAt)
     try {
       const outcome = await this.#backend.submit(command, this.#backend.commandTimeoutMs)
       const { header, ttls } = LeaseKeepAlivesResponse.decode(answerOf(outcome))
       const revision = header?.revision ?? 0
-      for (const [i, { done }] of batch.entries()) done({ ttl: ttls[i] ?? 0, revision })
+      const now = performance.now()
+      this.#delays.succeeded(sentAt)
+      for (const [i, { history, done }] of batch.entries()) {
+        this.#delays.responded(history, now)
+        done({ ttl: ttls[i] ?? 0, revision })
+      }
     } catch (error) {
       if (!(error instanceof RpcError)) throw error
       for (const { done } of batch) done(error)
@@ -97,8 +134,13 @@ export function serveKeepAlives(
   stream: ServerStream<LeaseKeepAliveRequest, LeaseKeepAliveResponse>,
   keepAlives: KeepAlives,
   headers: Headers,
-  admit: (id: string) => Promise<unknown> | null,
+  {
+    peer,
+    admit,
+  }: { readonly peer: string; readonly admit: (id: string) => Promise<unknown> | null },
 ): void {
+  const history: KeepAliveHistory = { peer, respondedAt: null, hasSeveralLeases: false }
+  let firstId: string | null = null
   let unanswered = 0
   let isOpen = true
   let hasEnded = false
@@ -106,6 +148,8 @@ export function serveKeepAlives(
     if (hasEnded && unanswered === 0 && isOpen) stream.end()
   }
   stream.onMessage(({ ID }) => {
+    firstId ??= ID
+    history.hasSeveralLeases ||= ID !== firstId
     if (++unanswered === UNANSWERED_MAX) stream.pause()
     const done = (outcome: KeepAliveOutcome): void => {
       if (--unanswered === UNANSWERED_LOW) stream.resume()
@@ -119,8 +163,8 @@ export function serveKeepAlives(
       endOnceAnswered()
     }
     const admitted = admit(ID)
-    if (admitted === null) keepAlives.ask(ID, done)
-    else admitted.then(() => keepAlives.ask(ID, done), done)
+    if (admitted === null) keepAlives.ask(ID, history, done)
+    else admitted.then(() => keepAlives.ask(ID, history, done), done)
   })
   stream.onEnd(() => {
     hasEnded = true

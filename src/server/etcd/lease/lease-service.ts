@@ -16,6 +16,8 @@ export interface LeaseParts extends CommandParts {
    * permissions are checked before batching.
    */
   readonly ownBackend?: EtcdBackend
+  /** Returns a lease's remaining time. Absent without a local store: no keep-alive is delayed. */
+  readonly leaseLeftMs?: ((id: string) => number) | undefined
   /** Receives the TTL of each granted lease. */
   readonly times?: { leaseGranted(ttlSeconds: number): void }
 }
@@ -23,7 +25,10 @@ export interface LeaseParts extends CommandParts {
 export function leaseRoutes(parts: LeaseParts): Route[] {
   const { LEASE_GRANT, LEASE_REVOKE, LEASE_TIME_TO_LIVE, LEASE_LEASES } = CommandTag
   const admitKeepAlive = keepAliveAdmission(parts)
-  const keepAlives = new KeepAlives(parts.ownBackend ?? parts.backend, setImmediate)
+  const keepAlives = new KeepAlives(
+    parts.ownBackend ?? parts.backend,
+    parts.leaseLeftMs ?? (() => 0),
+  )
   return [
     unary(etcdLease.leaseGrant, async (request, context) => {
       const response = await runCommand(parts, LEASE_GRANT, withId(request), context)
@@ -41,7 +46,8 @@ export function leaseRoutes(parts: LeaseParts): Route[] {
     ),
     streaming(etcdLease.leaseKeepAlive, (stream, context) => {
       const admit = (id: string): Promise<unknown> | null => admitKeepAlive(context, id)
-      if (parts.backend.serving()) serveKeepAlives(stream, keepAlives, parts.headers, admit)
+      if (parts.backend.serving())
+        serveKeepAlives(stream, keepAlives, parts.headers, { peer: context.peer, admit })
       else stream.fail(notServing())
     }),
   ]
