@@ -154,6 +154,13 @@ export class CallTally {
         this.bytesSent += bytes.length
         return bytes
       },
+      encodeShared: (message) => {
+        const parts = codec.encodeShared?.(message) ?? null
+        if (parts === null) return null
+        tally.sent++
+        this.bytesSent += parts.start.length + parts.bytes.length
+        return parts
+      },
     }
   }
 

@@ -98,7 +98,7 @@ export class GrpcStream<In, Out> implements ServerStream<In, Out>, ClientStream<
 
   write(message: Out): boolean {
     if (this.#ending || this.#closed) return true
-    const outgoing = sealed(this.#options.outgoing.encode(message), this.#sealing)
+    const outgoing = this.#encode(message)
     const size = sizeOf(outgoing)
     const unreservedBytes = this.#queuedBytes - this.#reservedBytes
     if (unreservedBytes + size > this.#options.queuedBytesMax) {
@@ -117,7 +117,7 @@ export class GrpcStream<In, Out> implements ServerStream<In, Out>, ClientStream<
       reservation.release()
       return true
     }
-    const outgoing = sealed(this.#options.outgoing.encode(message), this.#sealing)
+    const outgoing = this.#encode(message)
     let checks = 0
     // A slow reader must not block the large responses of others, so its message then counts
     // against the streams' budget. Over PBFT, it may not even have asked for the message.
@@ -131,6 +131,14 @@ export class GrpcStream<In, Out> implements ServerStream<In, Out>, ClientStream<
     this.#reserved.set(outgoing, { reservation, timer })
     this.#reservedBytes += sizeOf(outgoing)
     return this.#enqueue(outgoing)
+  }
+
+  #encode(message: Out): OutgoingMessage {
+    const { outgoing, joins } = this.#options
+    const shared = joins || this.#sealing !== null ? null : outgoing.encodeShared?.(message)
+    if (shared === null || shared === undefined)
+      return sealed(outgoing.encode(message), this.#sealing)
+    return { start: shared.start, bytes: shared.bytes, seal: EMPTY }
   }
 
   /** Releases a message's reservation. Returns false if it has none. */

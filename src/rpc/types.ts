@@ -5,8 +5,19 @@
 import type { X509Certificate } from 'node:crypto'
 import type { RpcError } from './status.js'
 
+/** An encoded message: its own `start`, followed by `bytes` that must never change. */
+export interface SharedEncoding {
+  readonly start: Uint8Array
+  readonly bytes: Uint8Array
+}
+
 export interface Codec<T> {
   encode(message: T): Uint8Array
+  /**
+   * Encodes a stream's message in two parts, so that many messages can share the second without a
+   * copy. Returns null to have `encode` called instead.
+   */
+  encodeShared?(message: T): SharedEncoding | null
   /** The client sees an exception as INVALID_ARGUMENT. The result may keep views of the bytes. */
   decode(bytes: Uint8Array): T
 }

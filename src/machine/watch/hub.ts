@@ -381,7 +381,7 @@ export class WatchHub {
   /** Sends a watcher its events, and advances it past `revision` unless that is null. */
   #caughtUp(watcher: Watcher, own: readonly Version[], revision: number | null): void {
     if (revision !== null) {
-      watcher.next = revision + 1
+      watcher.next = Math.max(watcher.next, revision + 1)
       if (own.length > 0) this.#send(watcher, own, revision)
     }
     // The watcher becomes synced once it is past the batch that is being delivered.

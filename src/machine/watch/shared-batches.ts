@@ -47,7 +47,9 @@ export class SharedBatches {
   find(watcher: Watcher): SharedBatch | undefined {
     // A compaction removes events, and the previous values of others.
     if (this.#compactRevision !== this.#source.compactRevision) this.clear()
-    return this.#batches.find((batch) => batch.from === watcher.next && selectsSame(batch, watcher))
+    return this.#batches.findLast(
+      (batch) => batch.from === watcher.next && selectsSame(batch, watcher),
+    )
   }
 
   /**

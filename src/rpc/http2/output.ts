@@ -100,7 +100,7 @@ export class Output {
       if (isAll) return this.#ended(stream, at)
     }
     if (stream.data !== null) {
-      const next = this.#writeData(stream, stream.data, out, at)
+      const next = this.#writeData(stream, out, at)
       // Stop if the stream has more data to send later, is done, or was closed.
       if (stream.data !== null || stream.isClosed || stream.isLocalDone) return next
       at = next
@@ -112,8 +112,8 @@ export class Output {
     return this.#ended(stream, at)
   }
 
-  #writeData(stream: Stream, data: Uint8Array, out: Buffer, from: number): number {
-    const left = data.length - stream.sent
+  #writeData(stream: Stream, out: Buffer, from: number): number {
+    const left = stream.unsentBytes
     const length = Math.min(left, stream.sendable, this.#sendable, PAYLOAD_BYTES_MAX)
     if (length <= 0 && left > 0) {
       // Wait for the connection's window. If it is the stream's own window that is closed, a
@@ -121,21 +121,13 @@ export class Output {
       if (stream.sendable > 0) this.#starved.add(stream)
       return from
     }
-    const isAll = length === left && stream.rest === null
-    const isLast = isAll && stream.isEnding && stream.trailers === null
+    const isLast = length === left && stream.isEnding && stream.trailers === null
     const at = writeHead(out, from, length, FrameType.DATA, isLast ? Flag.END_STREAM : 0, stream.id)
-    if (length === data.length) setBytes(out, at, data)
-    else out.set(data.subarray(stream.sent, stream.sent + length), at)
+    takeData(stream, out, at, at + length)
     stream.sendable -= length
     this.#sendable -= length
     this.dataBytes += length
     stream.sentThrough = this.dataBytes
-    stream.sent += length
-    if (length === left) {
-      stream.data = stream.rest?.shift() ?? null
-      if (stream.rest?.length === 0) stream.rest = null
-      stream.sent = 0
-    }
     if (stream.data !== null) this.enqueue(stream)
     stream.user?.onSent(length)
     return isLast ? this.#ended(stream, at + length) : at + length
@@ -175,5 +167,21 @@ export class Output {
       at += piece.copy(out, at)
     }
     return at
+  }
+}
+
+/** Moves the stream's next bytes into `out`, from as many of its buffers as it takes. */
+function takeData(stream: Stream, out: Buffer, from: number, to: number): void {
+  for (let at = from; stream.data !== null; ) {
+    const { data, sent } = stream
+    const length = Math.min(data.length - sent, to - at)
+    if (length === data.length) setBytes(out, at, data)
+    else if (length > 0) out.set(data.subarray(sent, sent + length), at)
+    at += length
+    stream.sent += length
+    if (stream.sent < data.length) return
+    stream.data = stream.rest?.shift() ?? null
+    if (stream.rest?.length === 0) stream.rest = null
+    stream.sent = 0
   }
 }

@@ -1,7 +1,10 @@
 /** etcdserverpb.Watch: streams of watches (replica/etcd/watch-stream.ts) over gRPC. */
 
 import type { WatchRequest, WatchResponse } from '../../gen/etcd/api/etcdserverpb/rpc.js'
-import { encodeWatchResponse } from '../../replica/etcd/watch-response.js'
+import {
+  encodeSharedWatchResponse,
+  encodeWatchResponse,
+} from '../../replica/etcd/watch-response.js'
 import {
   type WatchQuota,
   WatchStream,
@@ -36,7 +39,11 @@ const WATCHES_MAX = 1_000_000
  */
 const TAKEN_AT_ONCE = 256
 
-const RESPONSE = { ...etcdWatch.watch.response, encode: encodeWatchResponse }
+const RESPONSE = {
+  ...etcdWatch.watch.response,
+  encode: encodeWatchResponse,
+  encodeShared: encodeSharedWatchResponse,
+}
 
 export function watchRoutes(parts: WatchParts): Route[] {
   const quota: WatchQuota = { left: parts.watchesMax ?? WATCHES_MAX }

@@ -28,6 +28,15 @@ it('does not copy a large message for its seal', () => {
   expect(seal).toBe(message.seal)
 })
 
+it('does not copy the bytes that messages share, unless they are few', () => {
+  const [bytes, seal] = [new Uint8Array(0x400), Uint8Array.of()]
+  const small = { start: Uint8Array.of(3), bytes: Uint8Array.of(4), seal }
+  const parts = partsOf([{ start: Uint8Array.of(1, 2), bytes, seal }, small])
+  expect(parts[1]).toBe(bytes)
+  expect([...Buffer.concat(parts)]).toEqual([0, 0, 0, 4, 2, 1, 2, ...bytes, 0, 0, 0, 0, 2, 3, 4])
+  expect(partsOf([small]).map((part) => [...part])).toEqual([[0, 0, 0, 0, 2, 3, 4]])
+})
+
 it.each([
   ['the seal', { sealOf: () => Uint8Array.of(9) }],
   ['the whole message', { seal: (bytes: Uint8Array) => Uint8Array.of(...bytes, 9) }],
