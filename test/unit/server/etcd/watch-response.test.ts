@@ -2,6 +2,7 @@ import { expect, it } from 'vitest'
 import { WatchResponse } from '../../../../src/gen/etcd/api/etcdserverpb/rpc.js'
 import { Event, KeyValue } from '../../../../src/gen/etcd/api/mvccpb/kv.js'
 import {
+  encodeSharedWatchResponse,
   encodeWatchResponse,
   newWatchResponse,
 } from '../../../../src/replica/etcd/watch-response.js'
@@ -27,4 +28,14 @@ it('gives the bytes of the generated encoder, whatever was encoded before', () =
           expect(encodeWatchResponse(response)).toEqual(WatchResponse.encode(response).finish())
         }
   }
+})
+
+it('gives all watchers of the same events the same encoded bytes', () => {
+  const header = { clusterId: '0', memberId: '0', revision: 0, raftTerm: 0 }
+  const events = [eventWith(2_000)]
+  const [first, second] = [newWatchResponse(header, 1, events), newWatchResponse(header, 2, events)]
+  const bytes = encodeSharedWatchResponse(first)?.bytes
+  expect(bytes).toBeDefined()
+  expect(encodeSharedWatchResponse(second)?.bytes).toBe(bytes)
+  expect(encodeWatchResponse(first)).toEqual(WatchResponse.encode(first).finish())
 })
