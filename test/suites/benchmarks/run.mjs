@@ -33,6 +33,7 @@ const RECORDS = [
  */
 const OTHERS = {
   checker: '16 300',
+  commands: '300 100 1',
   costly: '--scale 0.02 --results RESULTS',
   crypto: '10',
   elections: '1',
