@@ -6,7 +6,7 @@ import type { EtcdClient } from '../../client/etcd/client.js'
 import { CliError, EXIT } from '../errors.js'
 import { rangeLines } from '../format/etcd/fields.js'
 import { rangeFields } from '../format/etcd/json.js'
-import { type HexFlag, printPair } from '../format/etcd/pair.js'
+import { type HexFlag, printPair, printPairs } from '../format/etcd/pair.js'
 import { type WriteOutFlag, writeOut } from '../format/etcd/write-out.js'
 import { type ClientFlags, withEtcd } from '../session.js'
 import { handleSignals } from '../signals.js'
@@ -86,7 +86,7 @@ async function printKey(
   const response = await client.range(key)
   writeOut(flags, {
     simple: () => {
-      for (const kv of response.kvs) printPair(kv, flags)
+      printPairs(response.kvs, flags)
     },
     json: () => rangeFields(response),
     fields: () => rangeLines(response),

@@ -13,7 +13,7 @@ import type {
 import { EXIT, usageError } from '../errors.js'
 import { deleteLines, putLines, rangeLines, txnLines } from '../format/etcd/fields.js'
 import { deleteFields, putFields, rangeFields, txnFields } from '../format/etcd/json.js'
-import { type HexFlag, printPair } from '../format/etcd/pair.js'
+import { type HexFlag, printPair, printPairs } from '../format/etcd/pair.js'
 import { type WriteOutFlag, writeOut } from '../format/etcd/write-out.js'
 import { deleteJson, putJson, rangeJson, txnJson } from '../format/pairs.js'
 import { print, printJson } from '../output.js'
@@ -134,7 +134,7 @@ export async function get(key: string, end: string | undefined, flags: GetFlags)
   writeOut(flags, {
     simple: () => {
       if (countOnly === true) return print(String(response.count))
-      for (const kv of response.kvs) printPair(kv, flags)
+      printPairs(response.kvs, flags)
     },
     json: () => rangeFields(response),
     fields: () => rangeLines(response),
@@ -175,9 +175,8 @@ async function printParts(
   let rest: RangeResponse = { header: undefined, kvs: [], more: false, count: 0 }
   for await (const part of parts) {
     rest = { ...part, kvs: rest.kvs }
-    for (const kv of part.kvs)
-      if (isSimple) printPair(kv, flags)
-      else rest.kvs.push(kv)
+    if (isSimple) printPairs(part.kvs, flags)
+    else for (const kv of part.kvs) rest.kvs.push(kv)
     if (process.stdout.writableNeedDrain) await once(process.stdout, 'drain')
   }
   return rest
@@ -229,7 +228,7 @@ export async function del(key: string, end: string | undefined, flags: DelFlags)
       writeOut(flags, {
         simple: () => {
           print(String(response.deleted))
-          for (const kv of response.prevKvs) printPair(kv, flags)
+          printPairs(response.prevKvs, flags)
         },
         json: () => deleteFields(response),
         fields: () => deleteLines(response),
@@ -273,7 +272,7 @@ function printTxn(response: TxnResponse, flags: HexFlag): void {
 function printOperation(op: ResponseOp, flags: HexFlag): void {
   switch (op.response?.$case) {
     case 'responseRange':
-      for (const kv of op.response.value.kvs) printPair(kv, flags)
+      printPairs(op.response.value.kvs, flags)
       return
     case 'responsePut':
       print('OK')
@@ -281,7 +280,7 @@ function printOperation(op: ResponseOp, flags: HexFlag): void {
       return
     case 'responseDeleteRange':
       print(String(op.response.value.deleted))
-      for (const kv of op.response.value.prevKvs) printPair(kv, flags)
+      printPairs(op.response.value.prevKvs, flags)
       return
     case 'responseTxn':
       printTxn(op.response.value, flags)

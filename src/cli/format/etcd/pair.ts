@@ -1,6 +1,6 @@
 /** Formats a key and its value like etcdctl with `-w simple`: one line each. */
 import type { KeyValue } from '../../../gen/etcd/api/mvccpb/kv.js'
-import { print, printBytes } from '../../output.js'
+import { printLines } from '../../output.js'
 import { hexOf } from '../visible.js'
 
 export interface HexFlag {
@@ -8,11 +8,23 @@ export interface HexFlag {
   readonly hex?: boolean
 }
 
-export function printPair(
-  kv: Pick<KeyValue, 'key' | 'value'>,
-  flags: HexFlag & { readonly printValueOnly?: boolean },
-): void {
-  for (const bytes of flags.printValueOnly === true ? [kv.value] : [kv.key, kv.value])
-    if (flags.hex === true) print(hexOf(bytes))
-    else printBytes(bytes)
+type Pair = Pick<KeyValue, 'key' | 'value'>
+type PairFlags = HexFlag & { readonly printValueOnly?: boolean }
+
+export function printPair(kv: Pair, flags: PairFlags): void {
+  printPairs([kv], flags)
+}
+
+export function printPairs(kvs: readonly Pair[], flags: PairFlags): void {
+  printLines(linesOf(kvs, flags))
+}
+
+function* linesOf(
+  kvs: readonly Pair[],
+  { hex, printValueOnly }: PairFlags,
+): Generator<string | Uint8Array> {
+  for (const { key, value } of kvs) {
+    if (printValueOnly !== true) yield hex === true ? hexOf(key) : key
+    yield hex === true ? hexOf(value) : value
+  }
 }

@@ -1,6 +1,6 @@
 /** `-w`: etcdctl's formats, with exactly its names, order and omissions. */
 import { usageError } from '../../errors.js'
-import { escapedFor, print } from '../../output.js'
+import { escapedFor, print, printLines } from '../../output.js'
 import type { WriteOut } from './write-out-names.js'
 
 export interface WriteOutFlag {
@@ -19,10 +19,8 @@ export function writeOut(flags: WriteOutFlag, printers: Printers): void {
   const format = flags.writeOut ?? 'simple'
   if (format === 'simple') return printers.simple()
   if (format === 'json') return print(jsonText(printers.json()))
-  if (format === 'fields' && fields !== undefined) {
-    for (const [name, value] of fields()) print(name === '' ? '' : `"${name}" : ${value}`)
-    return
-  }
+  if (format === 'fields' && fields !== undefined)
+    return printLines(fields().map(([name, value]) => (name === '' ? '' : `"${name}" : ${value}`)))
   if (format === 'table' && table !== undefined) {
     const { head, rows } = table()
     // Escape the cells before the columns are measured, because escaping makes them wider.
