@@ -9,6 +9,8 @@ import { rename } from '../host/file-names.js'
 import { syncDirectory, syncFile } from '../host/small-file.js'
 
 const SUM_BYTES = 32
+/** Chunks are joined up to this size, because each write costs a round trip to the thread pool. */
+const WRITE_BYTES = 1024 * 1024
 
 export type BackupChunks = AsyncIterable<Uint8Array> | Iterable<Uint8Array>
 
@@ -41,7 +43,7 @@ export async function writeAtomically(
   const part = `${path}.part`
   const file = await onFile(path, () => open(part, 'w', 0o600))
   try {
-    for await (const piece of pieces) await onFile(path, () => file.appendFile(piece))
+    for await (const bytes of joined(pieces)) await onFile(path, () => file.appendFile(bytes))
     await onFile(path, () => syncFile(file))
     verify?.(part)
   } catch (error) {
@@ -52,6 +54,21 @@ export async function writeAtomically(
   await file.close()
   await onFile(path, () => rename(part, path))
   await onFile(path, () => syncDirectory(dirname(path)))
+}
+
+/** Yields the same bytes in chunks of `WRITE_BYTES`. Each is valid until the next is requested. */
+async function* joined(pieces: BackupChunks): AsyncGenerator<Uint8Array> {
+  const chunk = Buffer.allocUnsafe(WRITE_BYTES)
+  let length = 0
+  for await (const piece of pieces)
+    for (let at = 0; at < piece.length; ) {
+      const part = piece.subarray(at, at + WRITE_BYTES - length)
+      chunk.set(part, length)
+      at += part.length
+      length = (length + part.length) % WRITE_BYTES
+      if (length === 0) yield chunk
+    }
+  if (length > 0) yield chunk.subarray(0, length)
 }
 
 /** Yields a backup of an offline store in chunks, followed by its checksum. */
