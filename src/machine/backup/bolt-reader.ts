@@ -57,10 +57,11 @@ export class BoltReader {
       end * pageBytes <= file.bytes,
       `it is truncated: it has ${file.bytes} bytes of ${end * pageBytes}`,
     )
-    for (const { key, value, isBucket } of this.#tree(root)) {
-      demand(isBucket && value.length >= BUCKET_HEAD_BYTES, 'a key outside of all buckets')
-      this.#buckets.set(latin1Decode(key), new Uint8Array(value))
-    }
+    for (const leaf of this.#leaves(root))
+      for (const { key, value, isBucket } of leaf) {
+        demand(isBucket && value.length >= BUCKET_HEAD_BYTES, 'a key outside of all buckets')
+        this.#buckets.set(latin1Decode(key), new Uint8Array(value))
+      }
   }
 
   /** Length of all pages, free ones included. */
@@ -79,25 +80,28 @@ export class BoltReader {
     if (bucket === undefined) return
     const root = getUint64(viewOf(bucket), 0)
     // A root of 0 means an inline bucket, whose only page follows its header.
-    const elements =
-      root === 0 ? elementsOf(bucket.subarray(BUCKET_HEAD_BYTES), 0) : this.#tree(root)
+    const leaves =
+      root === 0 ? [elementsOf(bucket.subarray(BUCKET_HEAD_BYTES), 0)] : this.#leaves(root)
     let before: Uint8Array = EMPTY
-    for (const element of elements) {
-      const { key, isBucket } = element
-      demand(!isBucket, `a bucket within the bucket ${name}`)
-      demand(compareBytes(before, key) < 0, `keys of the bucket ${name} are out of order`)
-      before = key
-      yield element
-    }
+    for (const leaf of leaves)
+      for (const element of leaf) {
+        const { key, isBucket } = element
+        if (isBucket) throw new BackupError(`a bucket within the bucket ${name}`)
+        if (compareBytes(before, key) >= 0)
+          throw new BackupError(`keys of the bucket ${name} are out of order`)
+        before = key
+        yield element
+      }
   }
 
-  *#tree(root: number): Generator<Element> {
+  /** Yields the elements of each leaf of a tree. */
+  *#leaves(root: number): Generator<readonly Element[]> {
     const pages = [root]
     let left = this.#meta.end
     for (let page = pages.pop(); page !== undefined; page = pages.pop()) {
       demand(left-- > 0, 'its pages form a cycle')
       const bytes = this.#page(page)
-      if ((readPageHead(bytes).flags & LEAF) !== 0) yield* elementsOf(bytes, page)
+      if ((readPageHead(bytes).flags & LEAF) !== 0) yield elementsOf(bytes, page)
       else pages.push(...childrenOf(bytes, page).reverse())
     }
   }
@@ -106,11 +110,12 @@ export class BoltReader {
   #page(id: number): Uint8Array {
     const { pageBytes, end } = this.#meta
     demand(id > 1 && id < end, `there is no page ${id}`)
-    const head = readPageHead(this.#read(id * pageBytes, PAGE_HEAD_BYTES))
+    const first = this.#read(id * pageBytes, pageBytes)
+    const head = readPageHead(first)
     demand(head.id === id, `page ${id} has another number`)
     const length = (head.overflow + 1) * pageBytes
     demand(id + head.overflow < end && length <= RUN_BYTES_MAX, `page ${id} is too long`)
-    const bytes = this.#read(id * pageBytes, length)
+    const bytes = head.overflow === 0 ? first : this.#read(id * pageBytes, length)
     demand((head.flags & (BRANCH | LEAF)) !== 0, `page ${id} holds no keys`)
     return new Uint8Array(bytes)
   }
@@ -140,19 +145,21 @@ function newestMeta(file: BackupFile): Meta {
   return newest
 }
 
-function* elementsOf(page: Uint8Array, id: number): Generator<Element> {
+function elementsOf(page: Uint8Array, id: number): Element[] {
   const view = viewOf(page)
   const { count, flags } = headOf(page, id)
   demand((flags & LEAF) !== 0, `page ${id} holds no keys`)
+  const elements: Element[] = []
   for (let i = 0; i < count; i++) {
     const at = PAGE_HEAD_BYTES + ELEMENT_BYTES * i
     const from = at + view.getUint32(at + 4, true)
     const keyEnd = from + view.getUint32(at + 8, true)
     const end = keyEnd + view.getUint32(at + 12, true)
-    demand(end <= page.length, `a key of page ${id} lies outside of it`)
+    if (end > page.length) throw new BackupError(`a key of page ${id} lies outside of it`)
     const isBucket = (view.getUint32(at, true) & BUCKET_FLAG) !== 0
-    yield { key: page.subarray(from, keyEnd), value: page.subarray(keyEnd, end), isBucket }
+    elements.push({ key: page.subarray(from, keyEnd), value: page.subarray(keyEnd, end), isBucket })
   }
+  return elements
 }
 
 function childrenOf(page: Uint8Array, id: number): number[] {
@@ -175,6 +182,7 @@ function viewOf(bytes: Uint8Array): DataView {
   return new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
 }
 
+/** Not for checks of each key, where formatting the problem would cost more than the check. */
 function demand(condition: boolean, problem: string): asserts condition {
   if (!condition) throw new BackupError(problem)
 }

@@ -49,7 +49,7 @@ export function importStore(file: BoltReader, options: ImportOptions = {}): Stor
   store.compactRevision = compactRevisionOf(file)
   if (options.users === true) store.auth.restore(readUsers(file))
   try {
-    fill(store, file, survey(store, file))
+    fill(store, file)
   } catch (error) {
     if (error instanceof SnapshotError) throw new BackupError(error.message)
     throw error
@@ -69,14 +69,6 @@ export function originOf(file: BoltReader): string | null {
   return null
 }
 
-/** The results of a first pass over the file. Both maps have latin1 keys. */
-interface Survey {
-  /** Keys that were last changed before the compact revision, and still existed at it. */
-  readonly bases: ReadonlyMap<string, Revision>
-  /** Keys whose newest version names a missing lease. etcd treats them as having no lease. */
-  readonly orphans: ReadonlyMap<string, Revision>
-}
-
 interface Change {
   readonly at: Revision
   readonly deleted: boolean
@@ -85,35 +77,76 @@ interface Change {
   readonly kv: KeyValue
 }
 
-function survey({ leases, compactRevision }: Store, file: BoltReader): Survey {
-  const bases = new Map<string, Revision>()
-  const orphans = new Map<string, Revision>()
-  for (const { at, deleted, key, kv } of changesOf(file)) {
-    if (at.main <= compactRevision) {
-      if (deleted || at.main === compactRevision) bases.delete(key)
-      else bases.set(key, at)
-    }
-    if (!deleted && kv.lease !== '0' && leases.get(kv.lease) === null) orphans.set(key, at)
-    else orphans.delete(key)
+/**
+ * A second pass over the file, which looks ahead for what `fill` cannot tell from one change. It
+ * reads only as far as a question requires, because decoding is a large part of a restore.
+ */
+class Lookahead {
+  readonly #store: Store
+  readonly #changes: Iterator<Change>
+  /** The main revision of the last change that was read. */
+  #reached = Number.NEGATIVE_INFINITY
+  readonly #bases = new Map<string, Revision>()
+  readonly #orphans = new Map<string, Revision>()
+
+  constructor(store: Store, file: BoltReader) {
+    this.#store = store
+    this.#changes = changesOf(file)
   }
-  return { bases, orphans }
+
+  /** True if the change is the key's last before the compact revision, and the key existed at it. */
+  isBase({ key, at }: Change): boolean {
+    this.#readThrough(this.#store.compactRevision)
+    return isSame(this.#bases.get(key), at)
+  }
+
+  /** True if the change is the key's newest, and names a missing lease. etcd ignores that lease. */
+  isOrphan(change: Change): boolean {
+    if (!this.#lacksLease(change)) return false
+    this.#readThrough(Number.MAX_SAFE_INTEGER)
+    return isSame(this.#orphans.get(change.key), change.at)
+  }
+
+  #lacksLease({ deleted, kv }: Change): boolean {
+    return !deleted && kv.lease !== '0' && this.#store.leases.get(kv.lease) === null
+  }
+
+  #readThrough(revision: number): void {
+    const { compactRevision } = this.#store
+    while (this.#reached <= revision) {
+      const next = this.#changes.next()
+      this.#reached = next.done === true ? Number.POSITIVE_INFINITY : next.value.at.main
+      if (next.done === true) return
+      const { at, deleted, key } = next.value
+      if (at.main <= compactRevision) {
+        if (deleted || at.main === compactRevision) this.#bases.delete(key)
+        else this.#bases.set(key, at)
+      }
+      if (this.#lacksLease(next.value)) this.#orphans.set(key, at)
+      else this.#orphans.delete(key)
+    }
+  }
 }
 
-function fill(store: Store, file: BoltReader, { bases, orphans }: Survey): void {
+function fill(store: Store, file: BoltReader): void {
   const filling = new StoreLoader(store)
+  const ahead = new Lookahead(store, file)
   store.revision = Math.max(1, store.compactRevision)
-  for (const { at, deleted, key, kv } of changesOf(file)) {
-    store.revision = Math.max(store.revision, at.main)
-    const isEvent = at.main >= store.compactRevision
-    if (key === '' || !(isEvent || isSame(bases.get(key), at))) continue
-    const place = { key, mod: at.main, sub: at.sub }
-    const { createRevision: create, version, value } = kv
-    const lease = isSame(orphans.get(key), at) ? '0' : kv.lease
-    const change = deleted
-      ? versionOf({ ...place, ...TOMBSTONE }, null)
-      : versionOf({ ...place, create, version, lease }, value)
-    if (isEvent) filling.addEvent(change)
-    else filling.addBase(change)
+  for (const change of changesOf(file)) {
+    const { at, deleted, key, kv } = change
+    const { main: mod, sub } = at
+    store.revision = Math.max(store.revision, mod)
+    const isEvent = mod >= store.compactRevision
+    if (key === '' || !(isEvent || ahead.isBase(change))) continue
+    const lease = ahead.isOrphan(change) ? '0' : kv.lease
+    const version = deleted
+      ? versionOf({ key, mod, sub, ...TOMBSTONE }, null)
+      : versionOf(
+          { key, mod, sub, create: kv.createRevision, version: kv.version, lease },
+          kv.value,
+        )
+    if (isEvent) filling.addEvent(version)
+    else filling.addBase(version)
   }
   finish(filling.end())
 }
