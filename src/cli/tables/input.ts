@@ -89,6 +89,7 @@ export function parseJson(text: string): unknown {
   } catch (error) {
     throw new Error(`it is not JSON (${messageOf(error)})`)
   }
+  if (isCanonical(text, value)) return value
   const objects: Set<string>[] = []
   for (const [token, string, colon] of text.matchAll(TOKENS)) {
     if (token === '{') objects.push(new Set())
@@ -104,6 +105,16 @@ export function parseJson(text: string): unknown {
     }
   }
   return value
+}
+
+/** True if the value prints as the same text, as in an export. Then the parser has lost nothing. */
+function isCanonical(text: string, value: unknown): boolean {
+  try {
+    return JSON.stringify(value) === text
+  } catch {
+    // The value is nested too deeply, which its validation reports.
+    return false
+  }
 }
 
 function requireExact(token: string): void {

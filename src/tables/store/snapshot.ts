@@ -4,11 +4,12 @@
  * turn. If another local process runs the node, reads first try a cheaper protocol than etcd's.
  */
 import { AsyncResource } from 'node:async_hooks'
+import { present } from '../../base/assert.js'
 import { TIMER_MS_MAX } from '../../base/timers.js'
 import type { RequestOp, ResponseOp } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import type { RevisionReader } from '../../machine/kv/revision-reader.js'
 import { hasKind } from '../api/errors.js'
-import { CATALOG, FORMAT, type Span, spanAfter } from '../format/paths.js'
+import { CATALOG, FORMAT, type Span, spanAfter, successorOf } from '../format/paths.js'
 import { ByteBudget, RESPONSE_LIMIT } from './budget.js'
 import { DirectReader, type Query } from './direct.js'
 import type { BatchResponse } from './holder-store.js'
@@ -134,6 +135,19 @@ export class Snapshot {
       if (budget.isSpent) break
     }
     return found
+  }
+
+  /**
+   * Counts the keys from the first path to the last, which must be in ascending order. If there are
+   * none, caches for `get` that all paths are absent, and returns true.
+   */
+  async areAbsent(paths: readonly string[]): Promise<boolean> {
+    const span = { from: present(paths[0]), to: successorOf(present(paths.at(-1))) }
+    const [counted] = await this.count(span)
+    if (Number(counted?.text) !== 0) return false
+    this.#fetched ??= new Map()
+    for (const path of paths) this.#fetched.set(path, [])
+    return true
   }
 
   list(span: Span, limit: number, reverse = false, budget?: ByteBudget): Promise<readonly Entry[]> {

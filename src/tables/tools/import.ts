@@ -2,6 +2,7 @@
  * Imports the lines of an export in batches. A line replaces the value with the same key, unless it
  * is identical. Indexes are added last, as when an application adds them to an existing table.
  */
+import { present } from '../../base/assert.js'
 import type { CallOptions } from '../api/api.js'
 import { messageOf, TablesError } from '../api/errors.js'
 import type { TransactionRun } from '../commit/run.js'
@@ -155,11 +156,8 @@ async function store(transaction: Transaction, lines: readonly Numbered[], batch
   const names = new Map(
     offered.flatMap(({ name, type }) => (name === undefined ? [] : [[name, type]])),
   )
-  const [{ length }] = await Promise.all([
-    batch.fetch(
-      run,
-      offered.map(({ path }) => path),
-    ),
+  const [length] = await Promise.all([
+    prefetch(run, offered, batch),
     ...Array.from(names, ([name, type]) =>
       rejectWrongKind(transaction, name, type === 'rows' ? 'queue' : 'table'),
     ),
@@ -179,6 +177,27 @@ async function store(transaction: Transaction, lines: readonly Numbered[], batch
     }
   }
   return { length, live, unchanged, newer, undated }
+}
+
+/**
+ * Reads the stored values of the entries, and returns how many entries fit into the batch. An export
+ * lists rows in key order, so one count can show that they are all new. Rows in another order are
+ * read one by one, because their key range may span the table, and etcd counts by scanning.
+ */
+async function prefetch(
+  run: TransactionRun,
+  entries: readonly ExportedEntry[],
+  batch: Batch,
+): Promise<number> {
+  const paths = entries.map(({ path }) => path)
+  const isAscending = entries.every(
+    ({ type, name, path }, at) =>
+      type === 'rows' && name === entries[0]?.name && path > (paths[at - 1] ?? ''),
+  )
+  if (isAscending && (await run.peek(present(paths[0]), (snapshot) => snapshot.areAbsent(paths))))
+    batch.take(paths.map(() => ['', '']))
+  else await batch.fetch(run, paths)
+  return batch.length
 }
 
 /** True if importing this cron job would make it repeat a run that has already started. */

@@ -171,6 +171,7 @@ function storable(row: unknown, allowsDates: boolean, place: Place): Serialized 
  * previous value first, and only then by position.
  */
 export function datePathsAfterEdit(row: unknown, before: string | undefined): DatePaths {
+  if (before === undefined) return []
   const { row: old, dates } = parseStoredValue(before)
   if (!Array.isArray(dates)) return []
   const placeText = (path: readonly unknown[]) => JSON.stringify(path.map(String))

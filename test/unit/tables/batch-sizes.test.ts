@@ -139,3 +139,29 @@ it('halves a batch that the store refuses, and keeps to the length that it takes
   }
   expect([await imported(inspect(store), upTo(216)), refusals]).toEqual([216, 2])
 })
+
+it('an import reads no row singly if the rows are new and in key order', async () => {
+  const store = new SharedStore()
+  const tables = inspect(store)
+  let reads = 0
+  store.onRequest = (execute) => {
+    const answer = execute()
+    reads += answer.responses.filter(({ response }) => response?.$case === 'responseRange').length
+    return answer
+  }
+  expect(await imported(tables, upTo(300))).toBe(300)
+  expect(reads).toBeLessThan(30)
+})
+
+it.each([
+  ['first', 0],
+  ['middle', 2],
+  ['last', 4],
+])('an import finds a stored row that is the %s of its batch', async (_, stored) => {
+  const tables = inspect(new SharedStore())
+  await imported(tables, [stored])
+  const importer = new Importer(tables, { timeoutMs: 60_000 })
+  for (const id of upTo(5)) importer.add(id + 1, parseObject({ id }, 'docs', ['id']))
+  await importer.flush()
+  expect([importer.totals.rows, importer.unchanged]).toEqual([5, 1])
+})
