@@ -88,6 +88,19 @@ describe('a file of etcd', () => {
     expect(range({ key: 'c' }).kvs).toMatchObject([{ modRevision: 8, lease: '0' }])
   })
 
+  test.each([0, 10])('keeps a missing lease in older versions, if compacted at %i', (main) => {
+    const leased = [
+      put({ key: 'base', create: 8, mod: 8, version: 1, lease: '77' }),
+      put({ key: 'c', create: 10, mod: 10, version: 1, lease: '77' }),
+      put({ key: 'c', create: 10, mod: 11, version: 2, lease: '77' }),
+    ]
+    const meta: Entry[] = [[b('finishedCompactRev'), revisionBytes({ main, sub: 0 })]]
+    const { range } = imported(fileOf([...changes, ...leased], meta))
+    expect(range({ key: 'base' }).kvs).toMatchObject([{ lease: '0' }])
+    expect(range({ key: 'c', revision: 10 }).kvs).toMatchObject([{ lease: '77' }])
+    expect(range({ key: 'c' }).kvs).toMatchObject([{ modRevision: 11, lease: '0' }])
+  })
+
   test('is rejected if another program wrote it', () => {
     const foreign = readerOf(fileOf(changes, [], 'photos'))
     expect(() => importStore(foreign)).toThrow(/^it is a bbolt file, but not an etcd database/)

@@ -2,7 +2,7 @@ import { afterEach, expect, test, vi } from 'vitest'
 import { writeOut } from '../../../src/cli/format/etcd/write-out.js'
 import { printTable } from '../../../src/cli/format/table.js'
 import { escapeBytes, escapeControls } from '../../../src/cli/format/visible.js'
-import { print, printBytes } from '../../../src/cli/output.js'
+import { print, printBytes, printLines } from '../../../src/cli/output.js'
 
 test.each([
   ['a\tb\nc é 😀 שלום', 'a\tb\nc é 😀 שלום'],
@@ -49,6 +49,17 @@ test.each([
     printBytes(Buffer.from('\u001bk'))
   })
   expect(written).toBe(expected)
+})
+
+test('prints many lines with few writes', () => {
+  const lines = Array.from({ length: 20_000 }, (_, i) => `line ${i}`)
+  let writes = 0
+  const written = printed(false, () => {
+    printLines(lines.map((line, i) => (i % 2 === 0 ? line : Buffer.from(line))))
+    writes = vi.mocked(process.stdout.write).mock.calls.length
+  })
+  expect(written).toBe(`${lines.join('\n')}\n`)
+  expect(writes).toBeLessThan(10)
 })
 
 const bold = (text: string) => `\u001b[1m${text}\u001b[22m`
