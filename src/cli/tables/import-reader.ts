@@ -23,12 +23,12 @@ import {
   SeenKeys,
 } from '../../tables/tools/import-keys.js'
 import { usageError } from '../errors.js'
-import { asUtf8, linesOf, parseJson } from './input.js'
+import { decodeChunks, linesOf, parseJson } from './input.js'
 import { objectsOf } from './objects.js'
 import { conversionAdvice, type InputNames } from './other-formats.js'
 
-/** The number of leading bytes kept to recognize other file formats. */
-const HEAD_BYTES = 2_048
+/** The number of leading characters kept to recognize other file formats. */
+const HEAD_LENGTH = 2_048
 
 export interface ReaderOptions extends InputNames {
   /** With `table`: the fields of an object that make its key. */
@@ -46,7 +46,7 @@ export class ImportReader {
   readonly #options: ReaderOptions
   readonly #samples: Map<string, readonly Key[]>
   readonly #seen = new SeenKeys()
-  #head = Buffer.alloc(0)
+  #head = ''
 
   constructor(options: ReaderOptions) {
     this.structure = new ImportValidator(options.present)
@@ -63,14 +63,14 @@ export class ImportReader {
   ): Promise<void> {
     const split = this.#options.table === undefined ? linesOf : objectsOf
     try {
-      for await (const texts of split(this.#keepingHead(asUtf8(bytes))))
+      for await (const texts of split(this.#keepingHead(decodeChunks(bytes))))
         for (const [position, text] of texts) {
           const line = this.#parse(position, text)
           this.count++
           if ('path' in line) await take(position, line)
         }
     } catch (error) {
-      const cause = this.count === 0 ? conversionAdvice(String(this.#head), this.#options) : null
+      const cause = this.count === 0 ? conversionAdvice(this.#head, this.#options) : null
       throw cause === null ? error : usageError(cause)
     }
     // Reject an empty file, which usually means a failed export or query. `[]` is valid.
@@ -78,14 +78,10 @@ export class ImportReader {
     this.structure.end()
   }
 
-  async *#keepingHead(utf8: AsyncIterable<Buffer>): AsyncGenerator<Buffer, void> {
-    for await (const piece of utf8) {
-      // Skip leading white space, since psql centres its heading over a line that may be very long.
-      if (String(this.#head).trim() === '')
-        this.#head = Buffer.from(String(piece).trimStart().slice(0, HEAD_BYTES))
-      else if (this.#head.length < HEAD_BYTES)
-        this.#head = Buffer.concat([this.#head, piece.subarray(0, HEAD_BYTES)])
-      yield piece
+  async *#keepingHead(chunks: AsyncIterable<string>): AsyncGenerator<string, void> {
+    for await (const chunk of chunks) {
+      this.#head = (this.#head + chunk).trimStart().slice(0, HEAD_LENGTH)
+      yield chunk
     }
   }
 

@@ -1,84 +1,86 @@
-/** Reads JSON and JSON lines in UTF-8 or UTF-16, with a byte order mark, CRLF or empty lines. */
-import { isUtf8 } from 'node:buffer'
+/** Reads JSON and JSON lines, with a byte order mark, CRLF or empty lines. */
+import { getBOMEncoding } from '@exodus/bytes/encoding-lite.js'
 import { messageOf } from '../../base/error-code.js'
 import { LineError } from '../../tables/tools/import.js'
-import { usageError } from '../errors.js'
 
 /** The longest input line. A row has at most 1 MiB, which JSON escapes can make 6 times longer. */
-export const LINE_BYTES_MAX = 8 * 1024 * 1024
-export const NOT_UTF8 = 'it is not UTF-8, or is truncated: save the file as UTF-8'
-const [LF, CR] = [10, 13]
+export const LINE_LENGTH_MAX = 8 * 1024 * 1024
+const BOM_BYTES_MAX = 3
+const LF = 10
 const TOKENS = /("[^"\\]*(?:\\.[^"\\]*)*")(\s*:)?|-?\d[\d.eE+-]*|[{}]/g
-const OTHER_FILES = [
-  [/^1f8b/, 'is compressed: unpack it with gunzip'],
-  [/^504b0304/, 'is a ZIP archive or a spreadsheet, not text'],
-  [/^(fffe0000|0000feff|..000000|000000..)/, 'is in UTF-32, or is not text: save it as UTF-8'],
-] as const
 
-type Bytes = AsyncIterable<Buffer>
-
-/** Yields the non-empty lines of each chunk, with their numbers. Throws LineError. */
-export async function* linesOf(utf8: Bytes): AsyncGenerator<[number, string][], void> {
-  let [number, rest, last]: [number, Buffer, number | undefined] = [0, Buffer.alloc(0), undefined]
-  const split = function* (piece: Buffer): Generator<[number, string][]> {
-    const lines: [number, string][] = []
-    const all = Buffer.concat([rest, piece])
-    let start = 0
-    for (let at = rest.length; at < all.length; last = all[at++]) {
-      if (all[at] !== LF && all[at] !== CR) continue
-      const line = all.subarray(start, at)
-      start = at + 1
-      if (all[at] === LF && last === CR) continue
-      number++
-      if (!isUtf8(line)) {
-        yield lines
-        throw new LineError(number, new Error(NOT_UTF8))
-      }
-      // `trim` also removes a byte order mark.
-      const text = line.toString().trim()
-      if (text !== '') lines.push([number, text])
-    }
-    rest = all.subarray(start)
-    yield lines
-    if (rest.length > LINE_BYTES_MAX)
-      throw new LineError(
-        number + 1,
-        new Error(`it exceeds ${LINE_BYTES_MAX} bytes: put each row on its own line`),
-      )
+export class EncodingError extends Error {
+  constructor() {
+    super('it is not UTF-8 text, or UTF-16 with a byte order mark: unpack or convert it first')
   }
-  for await (const piece of utf8) yield* split(piece)
-  yield* split(Buffer.from([LF]))
-}
-
-/** Converts UTF-16 input to UTF-8, and passes UTF-8 on. Throws CliError for other formats. */
-export async function* asUtf8(bytes: Bytes): AsyncGenerator<Buffer, void> {
-  let head: Buffer | null = Buffer.alloc(0)
-  let decoder: InstanceType<typeof TextDecoder> | null = null
-  const converted = (piece: Buffer, stream: boolean): Buffer => {
-    if (head !== null) decoder = decoderFor(piece)
-    head = null
-    try {
-      return decoder === null ? piece : Buffer.from(decoder.decode(piece, { stream }))
-    } catch {
-      throw usageError('the input is not valid UTF-16, or is truncated')
-    }
-  }
-  for await (const piece of bytes) {
-    if (head !== null) head = Buffer.concat([head, piece])
-    if (head === null || head.length >= 4) yield converted(head ?? piece, true)
-  }
-  yield converted(head ?? Buffer.alloc(0), false)
 }
 
 /**
- * Returns a UTF-16 decoder, or null for UTF-8. JSON starts with ASCII, so a zero byte means UTF-16.
+ * Decodes a stream as `decodeText` decodes a whole file. Yields the lines before an invalid one, and
+ * then throws EncodingError, so that the caller can name that line.
  */
-function decoderFor(head: Buffer): InstanceType<typeof TextDecoder> | null {
-  const hex = head.toString('hex', 0, 4)
-  const [, what] = OTHER_FILES.find(([start]) => start.test(hex)) ?? []
-  if (what !== undefined) throw usageError(`the input ${what}`)
-  if (!/^(fffe|feff|..00|00)/.test(hex)) return null
-  return new TextDecoder(/^(feff|00)/.test(hex) ? 'utf-16be' : 'utf-16le', { fatal: true })
+export async function* decodeChunks(bytes: AsyncIterable<Buffer>): AsyncGenerator<string, void> {
+  let decoder: InstanceType<typeof TextDecoder> | undefined
+  function* decode(chunk: Buffer, isLast: boolean): Generator<string, void> {
+    decoder ??= new TextDecoder(getBOMEncoding(chunk) ?? 'utf-8', { fatal: true })
+    const lfBytes = decoder.encoding === 'utf-16le' ? 2 : 1
+    let text = ''
+    try {
+      for (let from = 0, to = 0; from < chunk.length; from = to) {
+        const lf = chunk.indexOf(LF, from)
+        to = lf < 0 ? chunk.length : lf + lfBytes
+        const line = decoder.decode(chunk.subarray(from, to), { stream: true })
+        // UTF-16 without a byte order mark can be valid UTF-8, with a zero beside each character.
+        if (line.includes('\0')) throw new EncodingError()
+        text += line
+      }
+      if (isLast) text += decoder.decode()
+    } catch {
+      yield text
+      throw new EncodingError()
+    }
+    yield text
+  }
+  let head: Buffer = Buffer.alloc(0)
+  for await (const chunk of bytes) {
+    head = Buffer.concat([head, chunk])
+    if (decoder === undefined && head.length < BOM_BYTES_MAX) continue
+    yield* decode(head, false)
+    head = Buffer.alloc(0)
+  }
+  yield* decode(head, true)
+}
+
+/** Yields the non-empty lines of each chunk, with their numbers. Throws LineError. */
+export async function* linesOf(
+  chunks: AsyncIterable<string>,
+): AsyncGenerator<[number, string][], void> {
+  let [number, rest, endsWithCr] = [0, '', false]
+  const split = (chunk: string): [number, string][] => {
+    const [first = '', ...others] = chunk
+      .slice(endsWithCr && chunk[0] === '\n' ? 1 : 0)
+      .split(/\r\n?|\n/)
+    const lines = [rest + first, ...others]
+    rest = lines.pop() ?? ''
+    if (chunk !== '') endsWithCr = chunk.endsWith('\r')
+    // `trim` also removes the byte order mark of a file that was appended to another.
+    return lines
+      .map((line): [number, string] => [++number, line.trim()])
+      .filter(([, text]) => text !== '')
+  }
+  try {
+    for await (const chunk of chunks) {
+      yield split(chunk)
+      if (rest.length > LINE_LENGTH_MAX)
+        throw new LineError(
+          number + 1,
+          new Error(`it exceeds ${LINE_LENGTH_MAX} characters: put each row on its own line`),
+        )
+    }
+  } catch (error) {
+    throw error instanceof EncodingError ? new LineError(number + 1, error) : error
+  }
+  yield split('\n')
 }
 
 /** Parses JSON. Throws for what `JSON.parse` would lose: a repeated field, or integer digits. */

@@ -1,10 +1,9 @@
 /** Splits a stream with a JSON array or JSON lines into objects, and buffers only one at a time. */
-import { isUtf8 } from 'node:buffer'
 import { LineError, type Position } from '../../tables/tools/import.js'
-import { LINE_BYTES_MAX, NOT_UTF8 } from './input.js'
+import { EncodingError, LINE_LENGTH_MAX } from './input.js'
 
 const [LF, CR, QUOTE, BACKSLASH, OPEN, CLOSE] = Buffer.from('\n\r"\\{}')
-const BLANKS = new Set(Buffer.from(' \t\r\n\ufeff'))
+const BLANKS = new Set(Array.from(' \t\r\n\ufeff', (blank) => blank.charCodeAt(0)))
 
 type State = 'outside' | 'begun' | 'afterObject' | 'afterComma'
 
@@ -16,92 +15,94 @@ const NEXT: Record<State, Readonly<Record<string, State>>> = {
   afterComma: { '{': 'afterObject' },
 }
 
-/** Yields, for each UTF-8 chunk, a lazy iterator over the objects in it. Throws LineError. */
+/** Yields, for each chunk, a lazy iterator over the objects in it. Throws LineError. */
 export async function* objectsOf(
-  utf8: AsyncIterable<Buffer>,
+  chunks: AsyncIterable<string>,
 ): AsyncGenerator<Iterable<[Position, string]>, void> {
   const splitter = new Splitter()
-  for await (const piece of utf8) yield splitter.split(piece)
+  try {
+    for await (const chunk of chunks) yield splitter.split(chunk)
+  } catch (error) {
+    if (!(error instanceof EncodingError)) throw error
+    throw new LineError(splitter.line, new Error(`${error.message}, and select a BLOB with hex()`))
+  }
   splitter.end()
 }
 
 class Splitter {
+  line = 1
   #state: State = 'outside'
-  #line = 1
-  #lastByte = 0
+  #lastCode = 0
   /** The position of the current object, or of the last one. */
   #position = { line: 1, object: 0 }
-  readonly #parts: Buffer[] = []
-  #partBytes = 0
+  /** The part of the current object that earlier chunks contained. */
+  #begun = ''
   #depth = 0
   #isInString = false
   #isEscaped = false;
 
-  *split(piece: Buffer): Generator<[Position, string], void> {
+  *split(chunk: string): Generator<[Position, string], void> {
     let start = 0
-    for (let at = 0; at < piece.length; at++) {
-      const byte = piece[at] ?? 0
-      if (byte === CR || (byte === LF && this.#lastByte !== CR)) this.#line++
-      this.#lastByte = byte
+    for (let at = 0; at < chunk.length; at++) {
+      const code = chunk.charCodeAt(at)
+      if (code === CR || (code === LF && this.#lastCode !== CR)) this.line++
+      this.#lastCode = code
       if (this.#depth === 0) {
         start = at
-        if (!BLANKS.has(byte)) this.#between(byte)
-      } else if (this.#closes(byte))
-        yield [this.#position, this.#text(piece.subarray(start, at + 1))]
+        if (!BLANKS.has(code)) this.#between(code)
+      } else if (this.#closes(code)) yield [this.#position, this.#text(chunk.slice(start, at + 1))]
     }
     if (this.#depth === 0) return
-    this.#parts.push(piece.subarray(start))
-    this.#partBytes += piece.length - start
-    if (this.#partBytes > LINE_BYTES_MAX)
+    this.#begun += chunk.slice(start)
+    if (this.#begun.length > LINE_LENGTH_MAX)
       throw this.#error(
-        `it exceeds ${LINE_BYTES_MAX} bytes, or has no closing }: each object must be one row`,
+        `it exceeds ${LINE_LENGTH_MAX} characters, or has no closing }: each object must be one row`,
       )
   }
 
   end(): void {
     if (this.#depth > 0) throw this.#error('it has no closing }, or the file is truncated')
     if (this.#state !== 'outside')
-      throw this.#error('the array has no closing ]: the file is truncated', this.#line)
+      throw this.#error('the array has no closing ]: the file is truncated', this.line)
   }
 
-  #between(byte: number): void {
-    const [allowed, found] = [NEXT[this.#state], String.fromCharCode(byte)]
+  #between(code: number): void {
+    const [allowed, found] = [NEXT[this.#state], String.fromCharCode(code)]
     const next = allowed[found]
     if (found === ']' && this.#state === 'afterComma')
-      throw this.#error('JSON does not allow a comma before ]', this.#line)
+      throw this.#error('JSON does not allow a comma before ]', this.line)
     if (next === undefined) {
       const advice =
-        byte === BACKSLASH
+        code === BACKSLASH
           ? "Postgres's COPY escapes JSON, so run the SELECT with psql -At"
           : 'the input must be JSON without comments: an array of objects, or one on each line'
       const expected = Object.keys(allowed).join(' or ')
       throw this.#error(
         `expected ${expected} and found ${JSON.stringify(found)}: ${advice}`,
-        this.#line,
+        this.line,
       )
     }
     this.#state = next
-    if (byte !== OPEN) return
+    if (code !== OPEN) return
     this.#depth = 1
-    this.#position = { line: this.#line, object: this.#position.object + 1 }
+    this.#position = { line: this.line, object: this.#position.object + 1 }
   }
 
-  /** Scans the next byte of an object, and returns true if it is the closing brace. */
-  #closes(byte: number): boolean {
+  /** Scans the next character of an object, and returns true if it is the closing brace. */
+  #closes(code: number): boolean {
     if (this.#isEscaped) this.#isEscaped = false
-    else if (byte === QUOTE) this.#isInString = !this.#isInString
-    else if (!this.#isInString) this.#depth += Number(byte === OPEN) - Number(byte === CLOSE)
-    else if (byte === BACKSLASH) this.#isEscaped = true
-    else if (byte === LF || byte === CR)
+    else if (code === QUOTE) this.#isInString = !this.#isInString
+    else if (!this.#isInString) this.#depth += Number(code === OPEN) - Number(code === CLOSE)
+    else if (code === BACKSLASH) this.#isEscaped = true
+    else if (code === LF || code === CR)
       throw this.#error('a string has no closing quote on this line')
     return this.#depth === 0
   }
 
-  #text(last: Buffer): string {
-    const bytes = this.#parts.length === 0 ? last : Buffer.concat([...this.#parts.splice(0), last])
-    this.#partBytes = 0
-    if (!isUtf8(bytes)) throw this.#error(`${NOT_UTF8}, and select a BLOB with hex()`)
-    return bytes.toString()
+  #text(last: string): string {
+    const text = this.#begun + last
+    this.#begun = ''
+    return text
   }
 
   #error(message: string, position: Position = this.#position): LineError {

@@ -1,6 +1,5 @@
 /** `tables list`, `get`, `set` and `delete`. */
-import { isUtf8 } from 'node:buffer'
-import { buffer } from 'node:stream/consumers'
+import { text } from 'node:stream/consumers'
 import { isDeepStrictEqual } from 'node:util'
 import { messageOf } from '../../base/error-code.js'
 import type { Key } from '../../tables/api/api.js'
@@ -11,7 +10,7 @@ import { keyOfText, textOfKey } from '../../tables/tools/typed-key.js'
 import { CliError, EXIT, usageError } from '../errors.js'
 import { escapeJsonControls } from '../format/visible.js'
 import { note, print } from '../output.js'
-import { asUtf8, parseJson } from './input.js'
+import { decodeChunks, EncodingError, parseJson } from './input.js'
 import {
   columnPrinter,
   counted,
@@ -178,10 +177,13 @@ function ifChanged(error: unknown): never {
 async function rowOf(given: string | undefined): Promise<unknown> {
   if (given === undefined && process.stdin.isTTY)
     throw usageError('expected the row as JSON, or on stdin')
-  const bytes = given === undefined ? await buffer(asUtf8(process.stdin)) : Buffer.from(given)
-  if (!isUtf8(bytes)) throw usageError('the row is not UTF-8')
+  const row =
+    given ??
+    (await text(decodeChunks(process.stdin)).catch((error: unknown) => {
+      throw error instanceof EncodingError ? usageError(`stdin: ${error.message}`) : error
+    }))
   try {
-    return parseJson(bytes.toString().trim())
+    return parseJson(row.trim())
   } catch (error) {
     const example = `write an object as '{"name":"Ada"}', and a string as '"Ada"'`
     throw usageError(`invalid row: ${escapeJsonControls(messageOf(error))}; ${example}`)

@@ -1,7 +1,7 @@
 import { Readable } from 'node:stream'
 import { gzipSync } from 'node:zlib'
 import { expect, it } from 'vitest'
-import { asUtf8, linesOf, parseJson } from '../../../src/cli/tables/input.js'
+import { decodeChunks, linesOf, parseJson } from '../../../src/cli/tables/input.js'
 
 const TEXT = '{"a":"é😀"}\n\n  {"b":"\u2028"}\n'
 const utf16 = (text: string) => Buffer.from(text, 'utf16le')
@@ -11,7 +11,7 @@ async function read(bytes: Buffer, pieceBytes: number) {
     bytes.subarray(at * pieceBytes, (at + 1) * pieceBytes),
   )
   const all = []
-  for await (const lines of linesOf(asUtf8(Readable.from(pieces)))) all.push(...lines)
+  for await (const lines of linesOf(decodeChunks(Readable.from(pieces)))) all.push(...lines)
   return all
 }
 
@@ -22,9 +22,7 @@ it.each([
   ['CRLF', Buffer.from(TEXT.replaceAll('\n', '\r\n'))],
   ['CR', Buffer.from(TEXT.replaceAll('\n', '\r'))],
   ["PowerShell's UTF-16", utf16(`\ufeff${TEXT.replaceAll('\n', '\r\n')}`)],
-  ['UTF-16 without a mark', utf16(TEXT)],
   ['big-endian UTF-16', utf16(`\ufeff${TEXT}`).swap16()],
-  ['big-endian UTF-16 without a mark', utf16(TEXT).swap16()],
 ])('a file with %s has the same lines, however it arrives', async (_, bytes) => {
   for (const pieceBytes of [1, 3, 1_000])
     expect(await read(bytes, pieceBytes)).toEqual([
@@ -35,10 +33,14 @@ it.each([
 
 it.each([
   ['line 2: it is not UTF-8', Buffer.from('{}\n"é"\n', 'latin1')],
-  ['is compressed', gzipSync(TEXT)],
-  ['is in UTF-32', Buffer.from('fffe00007b000000', 'hex')],
-  ['not valid UTF-16, or is truncated', utf16(TEXT).subarray(0, -1)],
-  ['line 1: it exceeds 8388608 bytes', Buffer.alloc(9_000_000, 'x')],
+  ['line 2: it is not UTF-8', Buffer.from('{}\n"é').subarray(0, -1)],
+  ['line 2: it is not UTF-8', utf16('\ufeff{}\n"\ud800"\n')],
+  ['line 3: it is not UTF-8', utf16(`\ufeff${TEXT}`).subarray(0, -1)],
+  ['line 1: it is not UTF-8', gzipSync(TEXT)],
+  ['line 1: it is not UTF-8', Buffer.from('fffe00007b000000', 'hex')],
+  ['line 1: it is not UTF-8', utf16('{}\n')],
+  ['line 1: it is not UTF-8', utf16('{}\n').swap16()],
+  ['line 1: it exceeds 8388608 characters', Buffer.alloc(9_000_000, 'x')],
 ])('a file is refused with "%s"', async (message, bytes) => {
   await expect(read(bytes, 1_000_000)).rejects.toThrow(message)
 })

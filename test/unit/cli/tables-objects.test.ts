@@ -52,7 +52,7 @@ it.each([
     text,
     windows,
     Buffer.from(windows, 'utf16le'),
-    Buffer.from(text, 'utf16le').swap16(),
+    Buffer.from(windows, 'utf16le').swap16(),
   ])
     for (const pieceBytes of [1, 7, 1_000])
       expect(await read(input, pieceBytes)).toEqual(ROWS.map((row) => [row.id, row]))
@@ -95,14 +95,13 @@ it.each([
   ],
   ['line 2: users "1": the key is a string', '{"id":1}\n{"id":"1"}'],
   ['line 1: expected { or ] and found "["', '[[1]]'],
-  ['line 1: it is not UTF-8', Buffer.from('{"id":"é"}', 'latin1')],
-  ['line 1: it exceeds 8388608 bytes', `{"id":"${'x'.repeat(8_500_000)}`],
+  ['line 2: it is not UTF-8', Buffer.from('{"id":"a"}\n{"id":"é"}', 'latin1')],
+  ['line 1: it exceeds 8388608 characters', `{"id":"${'x'.repeat(8_500_000)}`],
   ['COPY escapes JSON', '[{"id":1}, \\n {"id":2}]'],
   ['run it with -At', `${' '.repeat(5_000)}json_agg${' '.repeat(5_000)}\n-----\n [{"id":1}]`],
   ['sqlite3 -csv :memory: ".import in t"', '\ufeff"id","name"\r\n1,Ada'],
   ['".separator ;"', 'id;name\n1;Ada'],
   ['sqlite3 -json :memory: ".read in"', 'PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;'],
-  ['sqlite3 -json in ', 'SQLite format 3\0'],
   ['a Postgres dump', '--\n-- PostgreSQL database dump\n'],
   ['omit --table', '{"format":"quorate-tables","version":1}'],
 ])('refuses a file with: %s', async (message, input) => {
