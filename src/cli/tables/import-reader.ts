@@ -25,12 +25,17 @@ import {
 import { usageError } from '../errors.js'
 import { decodeChunks, linesOf, parseJson } from './input.js'
 import { objectsOf } from './objects.js'
-import { conversionAdvice, type InputNames } from './other-formats.js'
 
-/** The number of leading characters kept to recognize other file formats. */
-const HEAD_LENGTH = 2_048
+const EXPECTED = {
+  lines:
+    'Expected the JSON lines of an export. For a JSON array or plain objects, add --table NAME --key FIELD',
+  objects:
+    'Expected a JSON array of objects, or one object on each line. For an export, omit --table and --key',
+}
 
-export interface ReaderOptions extends InputNames {
+export interface ReaderOptions {
+  /** The table for plain objects. Absent for an export. */
+  readonly table?: string | undefined
   /** With `table`: the fields of an object that make its key. */
   readonly fields: readonly string[]
   readonly present: ExistingContents
@@ -46,7 +51,6 @@ export class ImportReader {
   readonly #options: ReaderOptions
   readonly #samples: Map<string, readonly Key[]>
   readonly #seen = new SeenKeys()
-  #head = ''
 
   constructor(options: ReaderOptions) {
     this.structure = new ImportValidator(options.present)
@@ -61,28 +65,23 @@ export class ImportReader {
     bytes: AsyncIterable<Buffer>,
     take: (position: Position, stored: ExportedEntry) => Promise<void> | void,
   ): Promise<void> {
-    const split = this.#options.table === undefined ? linesOf : objectsOf
+    const isExport = this.#options.table === undefined
+    const split = isExport ? linesOf : objectsOf
     try {
-      for await (const texts of split(this.#keepingHead(decodeChunks(bytes))))
+      for await (const texts of split(decodeChunks(bytes)))
         for (const [position, text] of texts) {
           const line = this.#parse(position, text)
           this.count++
           if ('path' in line) await take(position, line)
         }
     } catch (error) {
-      const cause = this.count === 0 ? conversionAdvice(this.#head, this.#options) : null
-      throw cause === null ? error : usageError(cause)
+      if (this.count > 0 || !(error instanceof LineError)) throw error
+      // The input may have another format altogether.
+      throw usageError(`${error.message}. ${isExport ? EXPECTED.lines : EXPECTED.objects}`)
     }
     // Reject an empty file, which usually means a failed export or query. `[]` is valid.
-    if (this.count === 0 && !this.#head.includes('[')) throw usageError('it is empty')
+    if (this.count === 0 && isExport) throw usageError('it is empty')
     this.structure.end()
-  }
-
-  async *#keepingHead(chunks: AsyncIterable<string>): AsyncGenerator<string, void> {
-    for await (const chunk of chunks) {
-      this.#head = (this.#head + chunk).trimStart().slice(0, HEAD_LENGTH)
-      yield chunk
-    }
   }
 
   #parse(position: Position, text: string): ExportLine {

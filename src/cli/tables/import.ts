@@ -151,7 +151,7 @@ export class Import {
   #reader(present: ExistingContents, samples: KeySamples | null): ImportReader {
     const { table, keyField = '' } = this.#flags
     const fields = keyField.split(',').map((field) => field.trim())
-    return new ImportReader({ file: this.#file, table, fields, present, samples, warn })
+    return new ImportReader({ table, fields, present, samples, warn })
   }
 
   #failure(error: unknown, outcome: string): CliError {

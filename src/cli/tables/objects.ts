@@ -1,21 +1,23 @@
 /** Splits a stream with a JSON array or JSON lines into objects, and buffers only one at a time. */
 import { LineError, type Position } from '../../tables/tools/import.js'
+import { usageError } from '../errors.js'
 import { EncodingError, LINE_LENGTH_MAX } from './input.js'
 
 const [LF, CR, QUOTE, BACKSLASH, OPEN, CLOSE] = Buffer.from('\n\r"\\{}')
 const BLANKS = new Set(Array.from(' \t\r\n\ufeff', (blank) => blank.charCodeAt(0)))
 
-type State = 'outside' | 'begun' | 'afterObject' | 'afterComma'
+type State = 'empty' | 'outside' | 'begun' | 'afterObject' | 'afterComma'
 
 /** The state transitions between objects, by character. `{` stands for a whole object. */
 const NEXT: Record<State, Readonly<Record<string, State>>> = {
+  empty: { '{': 'outside', '[': 'begun' },
   outside: { '{': 'outside', '[': 'begun' },
   begun: { '{': 'afterObject', ']': 'outside' },
   afterObject: { ',': 'afterComma', ']': 'outside' },
   afterComma: { '{': 'afterObject' },
 }
 
-/** Yields, for each chunk, a lazy iterator over the objects in it. Throws LineError. */
+/** Yields, for each chunk, a lazy iterator over the objects in it. Throws LineError, CliError. */
 export async function* objectsOf(
   chunks: AsyncIterable<string>,
 ): AsyncGenerator<Iterable<[Position, string]>, void> {
@@ -31,7 +33,7 @@ export async function* objectsOf(
 
 class Splitter {
   line = 1
-  #state: State = 'outside'
+  #state: State = 'empty'
   #lastCode = 0
   /** The position of the current object, or of the last one. */
   #position = { line: 1, object: 0 }
@@ -61,6 +63,7 @@ class Splitter {
   }
 
   end(): void {
+    if (this.#state === 'empty') throw usageError('it is empty')
     if (this.#depth > 0) throw this.#error('it has no closing }, or the file is truncated')
     if (this.#state !== 'outside')
       throw this.#error('the array has no closing ]: the file is truncated', this.line)

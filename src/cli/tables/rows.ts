@@ -1,5 +1,5 @@
 /** `tables list`, `get`, `set` and `delete`. */
-import { text } from 'node:stream/consumers'
+import { text as readText } from 'node:stream/consumers'
 import { isDeepStrictEqual } from 'node:util'
 import { messageOf } from '../../base/error-code.js'
 import type { Key } from '../../tables/api/api.js'
@@ -179,7 +179,7 @@ async function rowOf(given: string | undefined): Promise<unknown> {
     throw usageError('expected the row as JSON, or on stdin')
   const row =
     given ??
-    (await text(decodeChunks(process.stdin)).catch((error: unknown) => {
+    (await readText(decodeChunks(process.stdin)).catch((error: unknown) => {
       throw error instanceof EncodingError ? usageError(`stdin: ${error.message}`) : error
     }))
   try {

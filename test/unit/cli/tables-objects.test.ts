@@ -26,7 +26,6 @@ async function read(
   )
   const present = { tables: [], queues: [], empty: [], indexes: [] }
   const reader = new ImportReader({
-    file: 'in',
     table: 'users',
     fields: ['id'],
     present,
@@ -98,11 +97,6 @@ it.each([
   ['line 2: it is not UTF-8', Buffer.from('{"id":"a"}\n{"id":"é"}', 'latin1')],
   ['line 1: it exceeds 8388608 characters', `{"id":"${'x'.repeat(8_500_000)}`],
   ['COPY escapes JSON', '[{"id":1}, \\n {"id":2}]'],
-  ['run it with -At', `${' '.repeat(5_000)}json_agg${' '.repeat(5_000)}\n-----\n [{"id":1}]`],
-  ['sqlite3 -csv :memory: ".import in t"', '\ufeff"id","name"\r\n1,Ada'],
-  ['".separator ;"', 'id;name\n1;Ada'],
-  ['sqlite3 -json :memory: ".read in"', 'PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;'],
-  ['a Postgres dump', '--\n-- PostgreSQL database dump\n'],
   ['omit --table', '{"format":"quorate-tables","version":1}'],
 ])('refuses a file with: %s', async (message, input) => {
   await expect(read(input)).rejects.toThrow(message)
@@ -114,3 +108,17 @@ it.each([SQLITE, '{"id":1}', 'id,name\n1,Ada'])(
     await expect(read(text, 1_000, { table: undefined })).rejects.toThrow(/--table.*--key/)
   },
 )
+
+it.each([
+  'json_agg\n-----\n [{"id":1}]',
+  '\ufeff"id","name"\r\n1,Ada',
+  'PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;',
+  'SQLite format 3\0',
+  '--\n-- PostgreSQL database dump\n',
+])('names the expected format for %j', async (text) => {
+  await expect(read(text)).rejects.toThrow('Expected a JSON array of objects')
+})
+
+it.each(['users', undefined])('rejects a blank file for the table %s', async (table) => {
+  await expect(read('\ufeff \r\n', 1, { table })).rejects.toThrow('it is empty')
+})
