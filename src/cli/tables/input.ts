@@ -51,7 +51,10 @@ export async function* decodeChunks(bytes: AsyncIterable<Buffer>): AsyncGenerato
   yield* decode(head, true)
 }
 
-/** Yields the non-empty lines of each chunk, with their numbers. Throws LineError. */
+/**
+ * Yields the non-empty lines of each chunk, with their numbers. Throws LineError. `readline` does not
+ * fit: it has no limit on a line's length, and Node 24's also splits at U+2028, which JSON may contain.
+ */
 export async function* linesOf(
   chunks: AsyncIterable<string>,
 ): AsyncGenerator<[number, string][], void> {

@@ -1,4 +1,8 @@
-/** Splits a stream with a JSON array or JSON lines into objects, and buffers only one at a time. */
+/**
+ * Splits a stream with a JSON array or JSON lines into objects, and buffers only one at a time. It
+ * leaves the parsing to `parseJson`. The package stream-json does not fit: its errors name no line,
+ * its objects hide rounded integers and repeated fields, and it takes twice as long.
+ */
 import { LineError, type Position } from '../../tables/tools/import.js'
 import { usageError } from '../errors.js'
 import { EncodingError, LINE_LENGTH_MAX } from './input.js'
