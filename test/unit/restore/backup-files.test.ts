@@ -8,7 +8,7 @@ import { KvMachine } from '../../../src/machine/kv/kv-machine.js'
 import { SessionMachine } from '../../../src/machine/machine.js'
 import { backupAt, saveInFolder, verifyBackup } from '../../../src/node/restore/backup-folder.js'
 import { withBackup } from '../../../src/node/restore/restore.js'
-import { writeBackup } from '../../../src/node/restore/write-backup.js'
+import { writeAtomically, writeBackup } from '../../../src/node/restore/write-backup.js'
 import { afterEachCrash, folderWith } from '../../support/disk-steps.js'
 import { backupOf } from '../backup/helpers.js'
 import { Counter } from '../machine/counter.js'
@@ -96,3 +96,13 @@ describe('a folder of backups', () => {
       expect(verifyBackup(backupAt(folder))).toBe(2)
   })
 })
+
+it.each([[[]], [[MIB]], [[0, MIB - 1, 1, 5]], [[3, 2 * MIB + 1, 0]]])(
+  'writes chunks of %j bytes unchanged',
+  async (lengths) => {
+    const path = join(folderWith(), 'file')
+    const chunks = lengths.map((length, i) => Buffer.alloc(length, `chunk ${i}`))
+    await writeAtomically(path, chunks)
+    expect(readFileSync(path).equals(Buffer.concat(chunks))).toBe(true)
+  },
+)
