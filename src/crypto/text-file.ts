@@ -12,7 +12,7 @@ export function decodeText(bytes: Uint8Array): string {
     if (!(error instanceof TypeError)) throw error
   }
   throw new Error(
-    'it is not UTF-8 text, or UTF-16 with a byte order mark: unpack or convert it first, for example with iconv -f LATIN1 -t UTF-8',
+    'it is not UTF-8 text (or UTF-16 with a byte order mark): unpack or convert it first, for example with iconv -f LATIN1 -t UTF-8',
   )
 }
 

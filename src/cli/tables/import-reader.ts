@@ -4,6 +4,7 @@ import type { Key } from '../../tables/api/api.js'
 import { TablesError } from '../../tables/api/errors.js'
 import { keyOf } from '../../tables/format/paths.js'
 import {
+  EXPORT,
   type ExportedEntry,
   type ExportLine,
   parseLine,
@@ -26,12 +27,7 @@ import { usageError } from '../errors.js'
 import { decodeChunks, linesOf, parseJson } from './input.js'
 import { objectsOf } from './objects.js'
 
-const EXPECTED = {
-  lines:
-    'Expected the JSON lines of an export. For a JSON array or plain objects, add --table NAME --key FIELD',
-  objects:
-    'Expected a JSON array of objects, or one object on each line. For an export, omit --table and --key',
-}
+const EXPORT_START = `{"format":"${EXPORT.format}"`
 
 export interface ReaderOptions {
   /** The table for plain objects. Absent for an export. */
@@ -67,18 +63,12 @@ export class ImportReader {
   ): Promise<void> {
     const isExport = this.#options.table === undefined
     const split = isExport ? linesOf : objectsOf
-    try {
-      for await (const texts of split(decodeChunks(bytes)))
-        for (const [position, text] of texts) {
-          const line = this.#parse(position, text)
-          this.count++
-          if ('path' in line) await take(position, line)
-        }
-    } catch (error) {
-      if (this.count > 0 || !(error instanceof LineError)) throw error
-      // The input may have another format altogether.
-      throw usageError(`${error.message}. ${isExport ? EXPECTED.lines : EXPECTED.objects}`)
-    }
+    for await (const texts of split(decodeChunks(bytes)))
+      for (const [position, text] of texts) {
+        const line = this.#parse(position, text)
+        this.count++
+        if ('path' in line) await take(position, line)
+      }
     // Reject an empty file, which usually means a failed export or query. `[]` is valid.
     if (this.count === 0 && isExport) throw usageError('it is empty')
     this.structure.end()
@@ -87,6 +77,10 @@ export class ImportReader {
   #parse(position: Position, text: string): ExportLine {
     const { table, fields, samples } = this.#options
     try {
+      if (table !== undefined && this.count === 0 && text.startsWith(EXPORT_START))
+        throw new Error(
+          'this is an export, which names its tables and keys: omit --table and --key',
+        )
       const line =
         table === undefined ? parseLine(valueIn(text)) : parseObject(parseJson(text), table, fields)
       this.structure.add(line)
@@ -135,7 +129,11 @@ function valueIn(text: string): unknown {
   try {
     return parseJson(text)
   } catch (error) {
-    const isCut = text.startsWith('{') && !/[},]$/.test(text)
+    if (!text.startsWith('{'))
+      throw new Error(
+        `${messageOf(error)}: expected one object on each line, or a JSON array with --table and --key`,
+      )
+    const isCut = !/[},]$/.test(text)
     throw isCut ? new Error(`${messageOf(error)}: the line or the file is truncated`) : error
   }
 }

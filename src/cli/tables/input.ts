@@ -6,12 +6,20 @@ import { LineError } from '../../tables/tools/import.js'
 /** The longest input line. A row has at most 1 MiB, which JSON escapes can make 6 times longer. */
 export const LINE_LENGTH_MAX = 8 * 1024 * 1024
 const BOM_BYTES_MAX = 3
-const LF = 10
+const [LF, CR] = [10, 13]
 const TOKENS = /("[^"\\]*(?:\\.[^"\\]*)*")(\s*:)?|-?\d[\d.eE+-]*|[{}]/g
 
 export class EncodingError extends Error {
-  constructor() {
-    super('it is not UTF-8 text, or UTF-16 with a byte order mark: unpack or convert it first')
+  /** True if the input is valid, but ends within a character. */
+  readonly isTruncated: boolean
+
+  constructor(isTruncated: boolean) {
+    super(
+      isTruncated
+        ? 'it ends within a character: the file is truncated'
+        : 'it is not UTF-8 text (or UTF-16 with a byte order mark): unpack it or convert it to JSON in UTF-8',
+    )
+    this.isTruncated = isTruncated
   }
 }
 
@@ -23,21 +31,23 @@ export async function* decodeChunks(bytes: AsyncIterable<Buffer>): AsyncGenerato
   let decoder: InstanceType<typeof TextDecoder> | undefined
   function* decode(chunk: Buffer, isLast: boolean): Generator<string, void> {
     decoder ??= new TextDecoder(getBOMEncoding(chunk) ?? 'utf-8', { fatal: true })
-    const lfBytes = decoder.encoding === 'utf-16le' ? 2 : 1
-    let text = ''
+    const lineEnd = chunk.includes(LF) ? LF : CR
+    const lineEndBytes = decoder.encoding === 'utf-16le' ? 2 : 1
+    let [text, from] = ['', 0]
     try {
-      for (let from = 0, to = 0; from < chunk.length; from = to) {
-        const lf = chunk.indexOf(LF, from)
-        to = lf < 0 ? chunk.length : lf + lfBytes
+      while (from < chunk.length) {
+        const at = chunk.indexOf(lineEnd, from)
+        const to = at < 0 ? chunk.length : at + lineEndBytes
         const line = decoder.decode(chunk.subarray(from, to), { stream: true })
         // UTF-16 without a byte order mark can be valid UTF-8, with a zero beside each character.
-        if (line.includes('\0')) throw new EncodingError()
+        if (line.includes('\0')) throw new EncodingError(false)
         text += line
+        from = to
       }
       if (isLast) text += decoder.decode()
     } catch {
       yield text
-      throw new EncodingError()
+      throw new EncodingError(from >= chunk.length)
     }
     yield text
   }

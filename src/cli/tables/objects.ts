@@ -30,7 +30,8 @@ export async function* objectsOf(
     for await (const chunk of chunks) yield splitter.split(chunk)
   } catch (error) {
     if (!(error instanceof EncodingError)) throw error
-    throw new LineError(splitter.line, new Error(`${error.message}, and select a BLOB with hex()`))
+    const advice = error.isTruncated ? '' : ', and select a BLOB with hex()'
+    throw new LineError(splitter.line, new Error(error.message + advice))
   }
   splitter.end()
 }

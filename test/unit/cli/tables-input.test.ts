@@ -33,9 +33,10 @@ it.each([
 
 it.each([
   ['line 2: it is not UTF-8', Buffer.from('{}\n"é"\n', 'latin1')],
-  ['line 2: it is not UTF-8', Buffer.from('{}\n"é').subarray(0, -1)],
+  ['line 3: it is not UTF-8', Buffer.from('{}\r{}\r"é"\r', 'latin1')],
+  ['line 2: it ends within a character', Buffer.from('{}\n"é').subarray(0, -1)],
   ['line 2: it is not UTF-8', utf16('\ufeff{}\n"\ud800"\n')],
-  ['line 3: it is not UTF-8', utf16(`\ufeff${TEXT}`).subarray(0, -1)],
+  ['line 3: it ends within a character', utf16(`\ufeff${TEXT}`).subarray(0, -1)],
   ['line 1: it is not UTF-8', gzipSync(TEXT)],
   ['line 1: it is not UTF-8', Buffer.from('fffe00007b000000', 'hex')],
   ['line 1: it is not UTF-8', utf16('{}\n')],

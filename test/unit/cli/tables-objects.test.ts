@@ -116,7 +116,16 @@ it.each([
   'SQLite format 3\0',
   '--\n-- PostgreSQL database dump\n',
 ])('names the expected format for %j', async (text) => {
-  await expect(read(text)).rejects.toThrow('Expected a JSON array of objects')
+  await expect(read(text)).rejects.toThrow(/must be JSON|convert it to JSON/)
+})
+
+it.each([
+  [/write it as a string$/, '{"id":12345678901234567890}', 'users'],
+  [/the object has \["name"\]$/, '{"name":"Ada"}', 'users'],
+  [/the file is truncated$/, Buffer.from('{"id":"é').subarray(0, -1), 'users'],
+  [/this release supports 1$/, '{"format":"quorate-tables","version":2}', undefined],
+])('suggests no other format if the first line fails with %s', async (message, input, table) => {
+  await expect(read(input, 1_000, { table })).rejects.toThrow(message)
 })
 
 it.each(['users', undefined])('rejects a blank file for the table %s', async (table) => {
