@@ -8,6 +8,18 @@ export interface XmlElement {
 
 /** Returns an element whose child is the root, or an empty one if the XML is malformed or cut off. */
 export function parseXml(body: Buffer): XmlElement {
+  return parse(body, true)
+}
+
+/**
+ * Returns the `Error` element of a response, if it has one. It may be malformed, for example if the
+ * server quotes a URL without escaping it, because its code still decides what happens next.
+ */
+export function parseXmlError(body: Buffer): XmlElement | undefined {
+  return xmlElements(parse(body, false), 'Error')[0]
+}
+
+function parse(body: Buffer, validates: boolean): XmlElement {
   const parser = new XMLParser({
     isArray: () => true,
     ignorePiTags: true,
@@ -19,7 +31,7 @@ export function parseXml(body: Buffer): XmlElement {
   })
   try {
     // A server may send white space first, to keep a slow request alive.
-    return parser.parse(body.toString().trim(), true)
+    return parser.parse(body.toString().trim(), validates)
   } catch {
     return {}
   }
