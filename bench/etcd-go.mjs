@@ -1,10 +1,11 @@
 // Requests through etcd's own Go client, on three nodes of etcd and of Quorate in turns: their rate, and the CPU of all
 // three nodes for each. Linux; needs Debian's golang-go, golang-etcd-server-dev and etcd-server.
 //
-//   npm run build && node bench/etcd-go.mjs [ROUNDS] [LOADS] [OTHER] [--tls] [--seconds 3] [--warm-up PUTS]
+//   npm run build && node bench/etcd-go.mjs [ROUNDS] [LOADS] [OTHER] [--tls [--users]] [--seconds 3] [--warm-up PUTS]
 //
 // LOADS: numbers of clients that Put (`100,500`), or names from the table below. OTHER: another built checkout, which
 // takes its turns too. The warm-up and the first round of each load do not count, as Node is still compiling.
+// `--users` enables authentication: the clients' certificate names a user who may access only the keys of the load.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
@@ -15,6 +16,7 @@ import { cpuOf } from './support/cpu.mjs'
 import { buildGoClient, runGoClient } from './support/go-client.mjs'
 import { leaderFirst } from './support/leader-first.mjs'
 import { median, report } from './support/report.mjs'
+import { enableUsers } from './support/users.mjs'
 
 const LOADS = {
   'range-1': { op: 'range', clients: 1 },
@@ -29,10 +31,12 @@ const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
     tls: { type: 'boolean' },
+    users: { type: 'boolean' },
     seconds: { type: 'string', default: '3' },
     'warm-up': { type: 'string', default: '40000' },
   },
 })
+if (values.users && !values.tls) throw new Error('--users needs --tls')
 const [rounds = '5', loads = '100,500', other] = positionals
 const dir = mkdtempSync(join(tmpdir(), 'quorate-go-'))
 const program = buildGoClient(dir)
@@ -48,7 +52,9 @@ async function openBuild(path) {
 }
 
 async function open(options) {
-  const cluster = await LocalCluster.start({ ...options, tls: values.tls })
+  const flags = [...(options.flags ?? []), ...(values.users ? ['--client-cert-auth'] : [])]
+  const cluster = await LocalCluster.start({ ...options, flags, tls: values.tls })
+  if (values.users) await enableUsers(cluster, 'go/')
   const { tls } = cluster
   return {
     endpoints: tls ? cluster.nodes.map(({ clientUrl }) => clientUrl) : cluster.endpoints,

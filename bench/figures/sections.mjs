@@ -65,6 +65,16 @@ export const SECTIONS = {
     ],
     render: requests,
   },
+  secure: {
+    benches: [
+      bench(
+        'etcd-go',
+        '5 100 --seconds 2 --tls --users',
+        '1 100 --seconds 1 --warm-up 0 --tls --users',
+      ),
+    ],
+    render: secure,
+  },
   footprint: {
     benches: [bench('start', '5', '1'), bench('idle', '15', '3'), bench('load', '5', '1')],
     render: footprint,
@@ -154,6 +164,23 @@ function requests([plain, tls, [users]]) {
         loads.map(([label, pair]) => [label, ...beside(pair, 'us', microseconds)]),
       ),
       `With [users](../users.md), a Put takes Quorate ${users.ratio.toFixed(2)} times the CPU that it takes without.`,
+    ],
+  }
+}
+
+function secure([rows]) {
+  const pair = pairOf(rows)
+  return {
+    body: [
+      table(
+        ['mutual TLS and users, 100 clients', ...BESIDE_ETCD],
+        [
+          ['Puts a second', ...beside(pair, 'rate', number)],
+          ['CPU of three nodes for a Put', ...beside(pair, 'us', microseconds)],
+          ['latency, p50', ...beside(pair, 'p50Ms', duration)],
+          ['latency, p99', ...beside(pair, 'p99Ms', duration)],
+        ],
+      ),
     ],
   }
 }

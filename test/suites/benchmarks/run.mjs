@@ -34,6 +34,8 @@ const RECORDS = [
 const OTHERS = {
   checker: '16 300',
   commands: '300 100 1',
+  combinations:
+    '--seed 1 --scale 0.01 --profile --rows txn/token/small,watch/token/json/small,lock/token/go/small',
   costly: '--scale 0.02 --results RESULTS',
   crypto: '10',
   elections: '1',
