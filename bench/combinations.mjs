@@ -63,9 +63,9 @@ for (const security of SECURITIES) {
   ])
   await withLoads(clusters, warmUpRow(security), (sides) => warmUp(sides, CLUSTER_WARM_UP))
   for (const row of selected) {
-    console.error(`${results.length + failures.length + 1}: ${row.name}`)
     try {
       results.push({ ...row, ...(await measure(clusters, row)) })
+      console.error(`${results.length}. ${row.name}: ${results.at(-1).ratio.toFixed(2)}`)
     } catch (error) {
       failures.push(`${row.name} FAILED (${row.description}): ${error.message}`)
     }

@@ -3,6 +3,7 @@ import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'nod
 import { Session } from 'node:inspector/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { mainThreadCpuOf, treeCpuMeter } from '../support/cpu.mjs'
 
 const FUNCTIONS_SHOWN = 30
 const POLL_MS = 50
@@ -23,7 +24,10 @@ export function profiled(options, dir) {
 /** Returns a function that stops the profilers, and prints the costliest functions of all nodes together. */
 export function startProfile(pids, dir) {
   for (const pid of pids) process.kill(pid, 'SIGUSR2')
+  const mainUs = () => pids.reduce((sum, pid) => sum + mainThreadCpuOf(pid), 0)
+  const [mainUsBefore, usedUs] = [mainUs(), treeCpuMeter(pids)]
   return async (title) => {
+    const mainShare = (mainUs() - mainUsBefore) / usedUs()
     const samples = new Map()
     for (const pid of pids) {
       const file = fileOf(dir, pid)
@@ -36,7 +40,9 @@ export function startProfile(pids, dir) {
       rmSync(file)
     }
     const total = [...samples.values()].reduce((sum, count) => sum + count)
-    console.log(`\n${title}: self time of the main threads`)
+    console.log(
+      `\n${title}: self time in the main threads, which use ${(100 * mainShare).toFixed(0)} % of the CPU`,
+    )
     for (const [name, count] of [...samples].sort((a, b) => b[1] - a[1]).slice(0, FUNCTIONS_SHOWN))
       console.log(`${((100 * count) / total).toFixed(1).padStart(6)} %  ${name}`)
   }
