@@ -31,9 +31,9 @@ export const BUGS: Bugs = {
   },
   'lock-after-one-wait': {
     file: 'server/etcd/concurrency/lock-order.ts',
-    find: '      if (before.kv === null) return own.revision\n',
+    find: '      if (before.kv === null) return before.revision\n',
     replace: `      const state = place as { waited?: boolean }
-      if (before.kv === null || state.waited === true) return own.revision
+      if (before.kv === null || state.waited === true) return before.revision
       state.waited = true
 `,
     why: 'A waiting client gets the lock once the key before its own is deleted, although another client still holds it.',

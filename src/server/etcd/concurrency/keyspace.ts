@@ -25,8 +25,10 @@ export interface KeyLookup {
 export interface TxnOutcome {
   readonly succeeded: boolean
   readonly revision: number
-  /** The key that the transaction's first operation read, if it was a read. */
+  /** The key that the transaction's last operation read, if it was a read. */
   readonly kv: KeyValue | null
+  /** The number of keys in the range of that read. */
+  readonly count: number
 }
 
 const EMPTY = new Uint8Array(0)
@@ -80,18 +82,9 @@ export class Keyspace {
     return new Keyspace(this.#parts, detachedCall(this.#call))
   }
 
-  get(key: Uint8Array): Promise<KeyLookup> {
-    return this.#find(rangeOf(key))
-  }
-
   /** Returns the key with this prefix that was created first. */
   first(prefix: Uint8Array): Promise<KeyLookup> {
     return this.#find(oneOf(prefix, ASCEND))
-  }
-
-  /** Returns the newest key with this prefix that was created at or before the revision. */
-  lastUpTo(prefix: Uint8Array, revision: number): Promise<KeyLookup> {
-    return this.#find({ ...oneOf(prefix, DESCEND), maxCreateRevision: revision })
   }
 
   /**
@@ -113,9 +106,10 @@ export class Keyspace {
     const request = { compare: [compare], success: then, failure: otherwise }
     const bytes = await this.#run(CommandTag.TXN, TxnRequest.encode(request).finish())
     const { succeeded, header, responses } = TxnResponse.decode(bytes)
-    const first = responses[0]?.response
-    const kv = first?.$case === 'responseRange' ? (first.value.kvs[0] ?? null) : null
-    return { succeeded, revision: header?.revision ?? 0, kv }
+    const last = responses.at(-1)?.response
+    const read = last?.$case === 'responseRange' ? last.value : null
+    const revision = header?.revision ?? 0
+    return { succeeded, revision, kv: read?.kvs[0] ?? null, count: read?.count ?? 0 }
   }
 
   async #find(request: RangeRequest): Promise<KeyLookup> {
@@ -137,6 +131,17 @@ export function putOp(key: Uint8Array, value: Uint8Array, lease: string): Reques
 
 export function getOp(key: Uint8Array): RequestOp {
   return { request: { $case: 'requestRange', value: rangeOf(key) } }
+}
+
+export function countOp(prefix: Uint8Array): RequestOp {
+  const request = { ...rangeOf(prefix), rangeEnd: endOf(prefix), countOnly: true }
+  return { request: { $case: 'requestRange', value: request } }
+}
+
+/** Reads the newest key with this prefix that was created at or before the revision. */
+export function lastUpToOp(prefix: Uint8Array, revision: number): RequestOp {
+  const request = { ...oneOf(prefix, DESCEND), maxCreateRevision: revision }
+  return { request: { $case: 'requestRange', value: request } }
 }
 
 export function deleteOp(key: Uint8Array): RequestOp {

@@ -14,7 +14,7 @@ import { type CommandCall, type CommandParts, runCommand } from '../commands.js'
 import { failAfterWrite } from '../errors.js'
 import { randomLeaseId } from '../lease/lease-id.js'
 import { waitForAnyDeletion } from './changes.js'
-import { deleteOp, getOp, Keyspace, putOp } from './keyspace.js'
+import { countOp, deleteOp, getOp, Keyspace, lastUpToOp, putOp } from './keyspace.js'
 
 export interface LockParts extends CommandParts {
   readonly hub: WatchHub
@@ -33,6 +33,8 @@ export interface LockPosition {
   readonly revision: number
   /** The key's existing value, or null if this request created the key. */
   readonly found: Uint8Array | null
+  /** Whether this request created the key in an empty queue, and so holds the lock. */
+  readonly isAlone: boolean
 }
 
 export function prefixOf(name: Uint8Array): Uint8Array {
@@ -58,11 +60,13 @@ export async function joinQueue(
   const lease = await leaseOf(parts, asked, context)
   const key = concat([prefix, Buffer.from(BigInt(lease).toString(16))])
   const keys = new Keyspace(parts, context)
-  const joining = keys.ifCreatedAt(key, 0, [putOp(key, value, lease)], [getOp(key)])
+  const create = [putOp(key, value, lease), countOp(prefix)]
+  const joining = keys.ifCreatedAt(key, 0, create, [getOp(key)])
   const done = await (lease === asked ? joining : joining.catch(failAfterWrite))
-  const { revision, kv } = done
-  if (done.succeeded || kv === null) return { key, rev: revision, lease, revision, found: null }
-  return { key, rev: kv.createRevision, lease, revision, found: kv.value }
+  const { revision, kv, count } = done
+  if (done.succeeded || kv === null)
+    return { key, rev: revision, lease, revision, found: null, isAlone: count === 1 }
+  return { key, rev: kv.createRevision, lease, revision, found: kv.value, isAlone: false }
 }
 
 /**
@@ -76,16 +80,16 @@ export async function awaitTurn(
   place: LockPosition,
   signal: AbortSignal,
 ): Promise<number> {
+  if (place.isAlone) return place.revision
   // If an earlier request created the key, its client may hold the lock by now, so this request
   // must not delete it on failure.
   let isOurs = place.found === null
   try {
     for (;;) {
-      const before = await keys.lastUpTo(prefix, place.rev - 1)
-      const own = await keys.get(place.key)
-      if (own.kv?.createRevision !== place.rev)
-        throw new RpcError(Code.UNKNOWN, 'mutex: session is expired')
-      if (before.kv === null) return own.revision
+      const read = lastUpToOp(prefix, place.rev - 1)
+      const before = await keys.ifCreatedAt(place.key, place.rev, [read])
+      if (!before.succeeded) throw new RpcError(Code.UNKNOWN, 'mutex: session is expired')
+      if (before.kv === null) return before.revision
       isOurs = true
       const watched = [latin1Decode(before.kv.key), latin1Decode(place.key)]
       await waitForAnyDeletion(parts.hub, watched, before.revision + 1, signal)

@@ -36,6 +36,8 @@ it.for(cases)('%s is not executed if its first write meets %s', async ([, type, 
 })
 
 it.for(cases)('%s is indeterminate if it has a key and meets %s', async ([, , method, one]) => {
+  // Only a call that finds the lock taken has to read.
+  await join(method, '0')
   at.member.refusesReads = one
   expect(await join(method, '1')).toBe('Indeterminate')
 })

@@ -49,6 +49,12 @@ describe('locks', () => {
     expect([t(key), header?.revision]).toEqual(['l/3', 6])
   })
 
+  it('are acquired without a read if they are free', async () => {
+    at.member.refusesReads = { type: 'Overloaded', reason: 'busy' }
+    const { key, header } = await lock('l', '1')
+    expect([t(key), header?.revision]).toEqual(['l/1', 2])
+  })
+
   it('pass to the next client when a lease ends, and a waiting client is notified about its own lease', async () => {
     at.member.apply(command.grant('7', 5))
     at.member.apply(command.grant('8', 5))
