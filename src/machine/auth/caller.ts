@@ -6,8 +6,9 @@
  * With PBFT, a member is not trusted to name callers. The key that signed a command is its user.
  */
 import { toHex } from '../../base/bytes.js'
+import { writerAround } from '../../base/margins.js'
 import { utf8Decode } from '../../base/utf8.js'
-import { Reader, Writer } from '../../base/varint.js'
+import { Reader } from '../../base/varint.js'
 import { CommandTag } from '../../gen/quorate/kv/v1/kv.js'
 
 export interface User {
@@ -43,7 +44,7 @@ const USER = 1
 const CURRENT_USER = 2
 
 export function encodeCall(caller: Caller, command: Uint8Array): Uint8Array {
-  const out = new Writer(32 + command.length).byte(CommandTag.AS)
+  const out = writerAround(32 + command.length, command).byte(CommandTag.AS)
   if (caller.type === 'Cluster') out.byte(CLUSTER).varint(caller.revision)
   else {
     const kind = caller.mustBeCurrent === true ? CURRENT_USER : USER
