@@ -108,8 +108,8 @@ export class Keyspace {
     const { succeeded, header, responses } = TxnResponse.decode(bytes)
     const last = responses.at(-1)?.response
     const read = last?.$case === 'responseRange' ? last.value : null
-    const revision = header?.revision ?? 0
-    return { succeeded, revision, kv: read?.kvs[0] ?? null, count: read?.count ?? 0 }
+    const kv = read?.kvs[0] ?? null
+    return { succeeded, revision: header?.revision ?? 0, kv, count: read?.count ?? 0 }
   }
 
   async #find(request: RangeRequest): Promise<KeyLookup> {
