@@ -50,6 +50,7 @@ it.for(cases)('%s is indeterminate if it has a lease and meets %s', async ([, , 
 })
 
 it.for(CALLS)('%s is indeterminate if it has a key and its token expires', async ([, method]) => {
+  await join(method, '0')
   const expired = authError(AUTH_ERRORS.invalidToken)
   vi.spyOn(at.member.backend, 'read').mockRejectedValue(expired)
   expect(await join(method, '1')).toBe('Indeterminate')
