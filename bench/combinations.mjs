@@ -7,8 +7,11 @@
 // `list/json` is every row with both words. `--profile` also prints the functions in which Quorate spends each row.
 // `--scale` multiplies the length of the warm-up and of the turns.
 //
-// Both systems get the same calls throughout. Node compiles a function only after thousands of calls, so the warm-up
-// has three steps, which are not counted: Puts on each new cluster, the row with many callers, and the row itself.
+// Node optimizes a function only after thousands of calls, so Quorate is warmed up, as a node in service would be:
+// each new cluster gets Puts and Gets, and each row first runs with many callers. etcd is compiled ahead of time. Then
+// both get the row's data afresh, and the same calls in alternating turns. The first turns only find a turn's length.
+//
+// Use an idle machine. Other work stretches the turns, which then include more of the nodes' idle CPU.
 import { randomInt } from 'node:crypto'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -18,7 +21,7 @@ import { isDeepStrictEqual, parseArgs } from 'node:util'
 import { startCluster } from './combinations/cluster.mjs'
 import { openLoad } from './combinations/loads.mjs'
 import { startProfile } from './combinations/profile.mjs'
-import { drawRows, NOTES, SECURITIES, warmUpRow } from './combinations/rows.mjs'
+import { drawRows, NOTES, SECURITIES, WARM_UP_ROWS } from './combinations/rows.mjs'
 import { microseconds } from './figures/cells.mjs'
 import { describeMachine, newestEtcd } from './figures/setup.mjs'
 import { treeCpuMeter } from './support/cpu.mjs'
@@ -37,8 +40,8 @@ const TURNS = 4
 /** The CPU that the costlier system uses in one turn. */
 const TURN_US = 400_000 * flags.scale
 /** A warm-up ends after this many calls, or when Quorate has used this much CPU. */
-const CLUSTER_WARM_UP = { calls: 20_000 * flags.scale, us: 6e6 * flags.scale }
-const ROW_WARM_UP = { calls: 6_000 * flags.scale, us: 2e6 * flags.scale }
+const CLUSTER_WARM_UP = { calls: 8_000 * flags.scale, us: 15e6 * flags.scale }
+const ROW_WARM_UP = { calls: 8_000 * flags.scale, us: 5e6 * flags.scale }
 const WARM_UP_CALLERS = 32
 /** etcd commits its backend up to 100 ms after a write. That work belongs to the turn. */
 const SETTLE_MS = 120
@@ -61,7 +64,7 @@ for (const security of SECURITIES) {
     startCluster(security, { dir, etcd: join(etcd.folder, 'etcd') }),
     startCluster(security, { dir, isProfiled: flags.profile }),
   ])
-  await withLoads(clusters, warmUpRow(security), (sides) => warmUp(sides, CLUSTER_WARM_UP))
+  for (const row of WARM_UP_ROWS) await warmUp(clusters[1], row, CLUSTER_WARM_UP)
   for (const row of selected) {
     try {
       results.push({ ...row, ...(await measure(clusters, row)) })
@@ -78,7 +81,7 @@ process.exit(failures.length === 0 ? 0 : 1)
 /** Returns the µs of CPU that each system needs for a call. It is a mean, so it includes rare work such as snapshots. */
 async function measure(clusters, row) {
   const busy = { ...row, callers: Math.max(row.callers, WARM_UP_CALLERS) }
-  await withLoads(clusters, busy, (sides) => warmUp(sides, ROW_WARM_UP))
+  await warmUp(clusters[1], busy, ROW_WARM_UP)
   return await withLoads(clusters, row, async (sides) => {
     const calls = await callsPerTurn(sides, row.callers)
     const printProfile = flags.profile && startProfile(clusters[1].pids, dir)
@@ -106,15 +109,17 @@ async function withLoads(clusters, row, use) {
   }
 }
 
-async function warmUp(sides, limit) {
-  const done = { calls: 0, us: 0 }
-  while (done.calls < limit.calls && done.us < limit.us) {
-    // Quadruple the total, but stop at the nearer limit.
-    const affordable = done.calls === 0 ? 0 : ((limit.us - done.us) / done.us) * done.calls
-    const calls = Math.ceil(Math.min(3 * done.calls, limit.calls - done.calls, affordable)) + 16
-    done.us += (await takeTurns(sides, calls))[1]
-    done.calls += calls
-  }
+function warmUp(cluster, row, limit) {
+  return withLoads([cluster], row, async ([side]) => {
+    const done = { calls: 0, us: 0 }
+    while (done.calls < limit.calls && done.us < limit.us) {
+      // Quadruple the total, but stop at the nearer limit.
+      const affordable = done.calls === 0 ? 0 : ((limit.us - done.us) / done.us) * done.calls
+      const calls = Math.ceil(Math.min(3 * done.calls, limit.calls - done.calls, affordable)) + 16
+      done.us += (await takeTurn(side, calls)).us
+      done.calls += calls
+    }
+  })
 }
 
 async function callsPerTurn(sides, callers) {
@@ -154,7 +159,9 @@ function print() {
   for (const { name, ratio, etcdUs, quorateUs, description } of results)
     line(name, ratio.toFixed(2), microseconds(etcdUs), microseconds(quorateUs), description)
   const skipped = rows.flatMap(({ name, obstacle }) => (obstacle ? `${name}: ${obstacle}` : []))
-  const notes = new Set(results.flatMap(({ api }) => NOTES[api] ?? []))
+  const notes = new Set(
+    results.flatMap(({ api, operation }) => [api, operation].flatMap((word) => NOTES[word] ?? [])),
+  )
   const selection = flags.rows ? `--rows ${flags.rows}` : `--sample ${flags.sample}`
   const command = `node bench/combinations.mjs --seed ${flags.seed} ${selection} --scale ${flags.scale}`
   console.log(['', ...failures, ...skipped, ...notes, `To repeat this run: ${command}`].join('\n'))

@@ -29,7 +29,14 @@ const OPERATIONS = {
   lock: { small: { contenders: [1, 2] }, large: { contenders: [8, 50], callers: [50, 100] } },
 }
 
+/** With one caller on each node there is little batching, so the code that runs once for a batch gets warm too. */
+export const WARM_UP_ROWS = ['put', 'get'].map((operation) => ({
+  ...{ operation, api: 'go' },
+  ...{ callers: 3, connections: 3, keys: 1_000, valueBytes: 256 },
+}))
+
 export const NOTES = {
+  renew: "Quorate commits renewals to its log. etcd keeps them only in its leader's memory.",
   Client: "etcd cannot serve Client's API. In those rows it gets the same calls from EtcdClient.",
 }
 
@@ -54,11 +61,6 @@ export function drawRows(seed, count, patterns) {
   all.sort((a, b) => fraction(seed, a.name) - fraction(seed, b.name))
   const last = all.filter(({ obstacle }) => obstacle === undefined)[count - 1]
   return last === undefined ? all : all.slice(0, all.indexOf(last) + 1)
-}
-
-export function warmUpRow(security) {
-  const sizes = { callers: 100, connections: 6, keys: 1_000, valueBytes: 256 }
-  return { operation: 'put', security, api: 'go', ...sizes }
 }
 
 function matching(rows, pattern) {
