@@ -5,8 +5,10 @@
 import { getTextEncoding } from '@bufbuild/protobuf/wire'
 import { EMPTY } from '../base/bytes.js'
 import { latin1Decode } from '../base/latin1.js'
+import { writerAround } from '../base/margins.js'
 import { Reader, varintLength, Writer } from '../base/varint.js'
 import {
+  QueryResponse,
   Result,
   SubmitCommandResponse,
   SubmitCommandsResponse,
@@ -33,6 +35,14 @@ function encodeOne(message: SubmitCommandResponse): Uint8Array {
   const out = new Uint8Array(chunkLength(message.answer.length))
   writeChunk(out, 0, 1, message.answer)
   return out
+}
+
+/** A large result is wrapped in place. The generated code would copy it twice. */
+function encodeQueryResponse({ answer, appliedIndex }: QueryResponse): Uint8Array {
+  const out = writerAround(chunkLength(answer.length) + numberLength(appliedIndex), answer)
+  if (answer.length > 0) out.byte(tag(1, BYTES)).chunk(answer)
+  if (appliedIndex !== 0) out.byte(tag(2, VARINT)).varint(appliedIndex)
+  return out.finish()
 }
 
 /** The encodings of the messages that `encodedOnce` has returned. */
@@ -235,6 +245,11 @@ function readAnswer(r: Reader, to: number): VouchedAnswer | null {
 export const submitCommandResponseCodec: Codec<SubmitCommandResponse> = {
   encode: encodeOne,
   decode: (bytes) => SubmitCommandResponse.decode(bytes),
+}
+
+export const queryResponseCodec: Codec<QueryResponse> = {
+  encode: encodeQueryResponse,
+  decode: (bytes) => QueryResponse.decode(bytes),
 }
 
 export const resultBatchCodec: Codec<SubmitCommandsResponse> = {

@@ -7,12 +7,13 @@ import { QuorateDefinition } from '../gen/quorate/v1/quorate.js'
 import { commandBatchCodec, submitCommandRequestCodec } from './command-codec.js'
 import { exchangeRequestCodec, HELLO_BYTES_MAX } from './frame-codec.js'
 import { methodsOf } from './methods.js'
-import { resultBatchCodec, submitCommandResponseCodec } from './result-codec.js'
+import { queryResponseCodec, resultBatchCodec, submitCommandResponseCodec } from './result-codec.js'
 
 const generated = methodsOf(QuorateDefinition)
 /** The methods of `quorate.v1`. Commands use handwritten codecs, as generated ones are slow. */
 export const quorate = {
   ...generated,
+  query: { ...generated.query, response: queryResponseCodec },
   submitCommand: {
     ...generated.submitCommand,
     request: submitCommandRequestCodec,

@@ -4,6 +4,7 @@ import { IN_PLACE_BYTES_MIN, wrapInPlace, writerAround } from '../../../src/base
 import { Writer } from '../../../src/base/varint.js'
 import { decodeMessage, encodeMessage } from '../../../src/consensus/raft/codec.js'
 import { ExchangeRequest } from '../../../src/gen/quorate/peer/v1/peer.js'
+import { decodeCall, encodeCall } from '../../../src/machine/auth/caller.js'
 import { exchangeRequestCodec } from '../../../src/rpc/frame-codec.js'
 
 const LONG = Uint8Array.from({ length: IN_PLACE_BYTES_MIN }, (_, i) => i % 251)
@@ -30,6 +31,15 @@ it('nothing that was returned changes, whatever is enclosed again', () => {
 it('a writer around a value writes what any other does', () => {
   const write = (w: Writer) => w.text('a'.repeat(300)).chunk(LONG).byte(1).chunk(LONG).finish()
   expect(areSame(write(writerAround(LONG.length, LONG)), write(new Writer()))).toBe(true)
+})
+
+it('a long command gets its caller without a copy, and can get another', () => {
+  const command = writerAround(LONG.length, LONG).raw(LONG).finish()
+  const callers = ['ada', 'grace'].map((name) => ({ type: 'User', name, revision: 1 }) as const)
+  const calls = callers.map((caller) => encodeCall(caller, command))
+  expect(calls.map(({ buffer }) => buffer === command.buffer)).toEqual([true, false])
+  expect(calls.map((call) => decodeCall(call).caller)).toEqual(callers)
+  expect(calls.every((call) => areSame(decodeCall(call).command, LONG))).toBe(true)
 })
 
 it.each(['Forward', 'AppendEntries'] as const)(

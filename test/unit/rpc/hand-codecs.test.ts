@@ -1,8 +1,10 @@
 /** The hand-written codecs read and write the same as the generated ones. */
 import fc from 'fast-check'
 import { describe, expect, test, vi } from 'vitest'
+import { IN_PLACE_BYTES_MIN, withMargins } from '../../../src/base/margins.js'
 import { ExchangeRequest } from '../../../src/gen/quorate/peer/v1/peer.js'
 import {
+  QueryResponse,
   SubmitCommandRequest,
   SubmitCommandResponse,
   SubmitCommandsRequest,
@@ -14,7 +16,11 @@ import {
   FRAME_MESSAGES_MAX,
   HELLO_BYTES_MAX,
 } from '../../../src/rpc/frame-codec.js'
-import { resultBatchCodec, submitCommandResponseCodec } from '../../../src/rpc/result-codec.js'
+import {
+  queryResponseCodec,
+  resultBatchCodec,
+  submitCommandResponseCodec,
+} from '../../../src/rpc/result-codec.js'
 import type { Codec } from '../../../src/rpc/types.js'
 
 const edges = [
@@ -110,6 +116,15 @@ describe('the fast encoders write the same bytes as the generated ones', () => {
   })
   test('for SubmitCommandResponse', () => {
     same(fc.record({ answer: bytes, blocked }), SubmitCommandResponse, submitCommandResponseCodec)
+  })
+  test('for QueryResponse', () => {
+    same(fc.record({ answer: bytes, appliedIndex: number }), QueryResponse, queryResponseCodec)
+  })
+  test('for a large QueryResponse, whose result is not copied', () => {
+    const response = { answer: withMargins(IN_PLACE_BYTES_MIN).fill(7), appliedIndex: 300 }
+    const encoded = queryResponseCodec.encode(response)
+    expect(Buffer.compare(encoded, QueryResponse.encode(response).finish())).toBe(0)
+    expect(encoded.buffer === response.answer.buffer).toBe(true)
   })
   test('for SubmitCommandsRequest', () => {
     same(commandBatch, SubmitCommandsRequest, commandBatchCodec)
