@@ -69,6 +69,7 @@ func operation(kind string, all []*clientv3.Client, value string) func(client *c
 func main() {
 	endpoints := flag.String("endpoints", "", "host:port, commas between")
 	clients := flag.Int("clients", 100, "")
+	connections := flag.Int("connections", 0, "that the clients share; 0 gives each its own")
 	warmUp := flag.Duration("warm-up", time.Second/2, "")
 	measure := flag.Duration("for", 5*time.Second, "")
 	size := flag.Int("value-bytes", 256, "")
@@ -93,6 +94,10 @@ func main() {
 	var group sync.WaitGroup
 	opened := make([]*clientv3.Client, *clients)
 	for i := range opened {
+		if *connections > 0 && i >= *connections {
+			opened[i] = opened[i%*connections]
+			continue
+		}
 		client, err := clientv3.New(clientv3.Config{
 			Endpoints:   []string{all[i%len(all)]},
 			DialTimeout: 5 * time.Second,

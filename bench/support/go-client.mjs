@@ -21,11 +21,19 @@ export function buildGoClient(dir, name = 'put') {
 export function runGoClient(
   program,
   endpoints,
-  { clients = 100, op = 'put', valueBytes = 256, seconds = 5, tls = [], onWindow = () => {} } = {},
+  {
+    clients = 100,
+    connections = 0,
+    op = 'put',
+    valueBytes = 256,
+    seconds = 5,
+    tls = [],
+    onWindow = () => {},
+  } = {},
 ) {
   return new Promise((resolve, reject) => {
     const load = ['-clients', clients, '-op', op, '-value-bytes', valueBytes, '-for', `${seconds}s`]
-    const words = ['-endpoints', endpoints.join(','), ...load, ...tls]
+    const words = ['-endpoints', endpoints.join(','), ...load, '-connections', connections, ...tls]
     const child = spawn(program, words.map(String), { stdio: ['ignore', 'pipe', 'inherit'] })
     let text = ''
     createInterface(child.stdout).on('line', (line) => {
