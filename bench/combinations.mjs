@@ -1,5 +1,5 @@
 // The CPU of three Quorate nodes and of three etcd nodes, for a sample of all combinations of operation, security,
-// interface and size. It prints the worst ratios first. Linux; needs openssl, and what bench/etcd-go.mjs needs.
+// interface and size. It prints the worst ratios first. Linux; needs OpenSSL 3, and what bench/etcd-go.mjs needs.
 //
 //   npm run build && node bench/combinations.mjs [--seed N] [--sample 24] [--rows PATTERN,...] [--profile] [--scale 1]
 //
