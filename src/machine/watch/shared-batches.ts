@@ -68,8 +68,9 @@ export class SharedBatches {
     const { range, noPut, noDelete, prevKv } = watcher
     const { sharedBatchesMax, sharedBytesMax } = this.#limits
     let bytes = range.key.length + (range.end?.length ?? 0)
+    // A gateway's versions hold their previous values, even if the watcher did not ask for them.
     for (const version of events)
-      bytes += EVENT_OVERHEAD_BYTES + eventSize(version, prevKv, this.#compactRevision)
+      bytes += EVENT_OVERHEAD_BYTES + eventSize(version, true, this.#compactRevision)
     if (bytes > sharedBytesMax) return
     this.#batches.push({ range, noPut, noDelete, prevKv, from, through, events, bytes })
     this.#bytes += bytes

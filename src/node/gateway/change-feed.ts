@@ -4,6 +4,7 @@
  */
 import { isDeepStrictEqual } from 'node:util'
 import { assert } from '../../base/assert.js'
+import { copyBytes } from '../../base/bytes.js'
 import { latin1Decode } from '../../base/latin1.js'
 import type { Event, KeyValue } from '../../gen/etcd/api/mvccpb/kv.js'
 import { ChangesQuery, ChangesResponse } from '../../gen/quorate/kv/v1/kv.js'
@@ -197,12 +198,16 @@ export class ChangeFeed implements WatchSource {
   }
 }
 
-/** Converts an event into a version that links to the previous key-value pair, if there was one. */
+/**
+ * Converts an event into a version that links to the previous key-value pair, if there was one. The
+ * hub may keep a version longer than its page, so its values must not keep the whole reply alive.
+ */
 function changeOf({ type, kv, prevKv }: Event, sub: number): Version {
   assert(kv !== undefined, 'an event is of a key')
   const key = latin1Decode(kv.key)
-  const before = prevKv === undefined ? null : versionOf(fieldsOf(key, prevKv, 0), prevKv.value)
-  if (type !== DELETE) return versionOf(fieldsOf(key, kv, sub), kv.value, before)
+  const before =
+    prevKv === undefined ? null : versionOf(fieldsOf(key, prevKv, 0), copyBytes(prevKv.value))
+  if (type !== DELETE) return versionOf(fieldsOf(key, kv, sub), copyBytes(kv.value), before)
   return versionOf({ key, mod: kv.modRevision, sub, ...TOMBSTONE }, null, before)
 }
 

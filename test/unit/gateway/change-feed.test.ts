@@ -240,6 +240,18 @@ describe('a watch through the feed', () => {
   )
 })
 
+it('returns versions that do not keep the rest of their reply in memory', async () => {
+  const far = new Far()
+  far.put('a', 'first')
+  far.put('large', 'v'.repeat(100_000))
+  far.put('a', 'second')
+  far.feed.poll(1)
+  await far.run()
+  const [version] = (far.feed.eventsSince(4, 1) ?? []) as Version[]
+  expect(version?.value.buffer.byteLength).toBeLessThan(100)
+  expect(version?.before?.value.buffer.byteLength).toBeLessThan(100)
+})
+
 function change(far: Far, random: RandomState): void {
   const key = pick(random, ['a', 'b', 'c', 'd'])
   const what = nextInt(random, 0, 9)

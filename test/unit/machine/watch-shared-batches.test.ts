@@ -84,6 +84,17 @@ it.each([
   expect(old.batches[0]).not.toBe(first.batches[6])
 })
 
+it('counts previous values against the limit, although the watchers did not ask for them', () => {
+  const { kv, watch, fill } = setup({ sharedBytesMax: 50_000 })
+  fill(10, 'v'.repeat(10_000))
+  const next = kv.revision + 1
+  fill(10)
+  const [first, second] = [watch({ next }), watch({ next })]
+  for (const { read } of [first, second]) read()
+  expect(second.batches[0]).toHaveLength(10)
+  expect(second.batches[0]).not.toBe(first.batches[0])
+})
+
 it('drops the batches when no watcher is catching up', () => {
   const { watch, fill } = setup()
   fill(5)
