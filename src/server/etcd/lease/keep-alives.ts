@@ -16,7 +16,7 @@ import type { ServerStream } from '../../../rpc/types.js'
 import type { EtcdBackend } from '../backend.js'
 import { answerOf } from '../commands.js'
 import type { Headers } from '../header.js'
-import { KeepAliveDelays, type KeepAliveHistory } from './keep-alive-delays.js'
+import { DELAY_MS, KeepAliveDelays } from './keep-alive-delays.js'
 
 export type KeepAliveOutcome =
   /** `ttl`: seconds from now on; 0 if the lease does not exist. */
@@ -25,14 +25,11 @@ export type KeepAliveOutcome =
 const INFLIGHT_MAX = 4
 /** Maximum number of waiting keep-alives. More are rejected. */
 const WAITING_MAX = 200_000
-/** This many keep-alives are sent without delay, so that a delay does not pause a stream. */
-const DELAYED_MAX = 256
-/** The timer is not restarted for a keep-alive that is due at most this much earlier. */
-const TIMER_SLACK_MS = 1
 
 interface PendingKeepAlive {
   readonly id: string
-  readonly history: KeepAliveHistory
+  /** Identifies the connection. */
+  readonly peer: string
   readonly done: (outcome: KeepAliveOutcome) => void
 }
 
@@ -40,8 +37,6 @@ export class KeepAlives {
   readonly #backend: EtcdBackend
   readonly #delays: KeepAliveDelays
   #waiting: PendingKeepAlive[] = []
-  /** When the waiting keep-alives must be sent. Infinity if there are none. */
-  #dueAt = Number.POSITIVE_INFINITY
   /** Set while the waiting keep-alives are delayed. */
   #timer: NodeJS.Timeout | null = null
   #isScheduled = false
@@ -53,30 +48,20 @@ export class KeepAlives {
   }
 
   /** Queues a keep-alive for the lease. Calls `done` once, asynchronously. */
-  ask(id: string, history: KeepAliveHistory, done: (outcome: KeepAliveOutcome) => void): void {
+  ask(id: string, peer: string, done: (outcome: KeepAliveOutcome) => void): void {
     if (this.#waiting.length >= WAITING_MAX) {
       const error = new RpcError(Code.RESOURCE_EXHAUSTED, 'etcdserver: too many requests')
       setImmediate(() => done(error))
       return
     }
-    this.#waiting.push({ id, history, done })
-    const now = performance.now()
-    const delayMs = this.#delays.arrived(id, history, now)
-    if (delayMs === 0 || this.#waiting.length >= DELAYED_MAX) this.#endDelay()
-    else if (now + delayMs < this.#dueAt - TIMER_SLACK_MS) {
-      this.#dueAt = now + delayMs
-      if (this.#timer !== null) clearTimeout(this.#timer)
-      this.#timer = setTimeout(() => {
-        this.#delays.elapsed(this.#waiting.length, performance.now())
-        this.#endDelay()
-      }, delayMs)
-    }
+    this.#waiting.push({ id, peer, done })
+    if (!this.#delays.mayWait(id, peer, performance.now())) this.#endDelay()
+    else if (this.#waiting.length === 1) this.#timer = setTimeout(() => this.#endDelay(), DELAY_MS)
   }
 
   #endDelay(): void {
     if (this.#timer !== null) clearTimeout(this.#timer)
     this.#timer = null
-    this.#dueAt = Number.NEGATIVE_INFINITY
     this.#schedule()
   }
 
@@ -88,7 +73,6 @@ export class KeepAlives {
       this.#isScheduled = false
       const batch = this.#waiting.slice(0, KEEP_ALIVES_MAX)
       this.#waiting = this.#waiting.slice(KEEP_ALIVES_MAX)
-      if (this.#waiting.length === 0) this.#dueAt = Number.POSITIVE_INFINITY
       this.#inflight++
       void this.#order(batch).finally(() => {
         this.#inflight--
@@ -103,15 +87,13 @@ export class KeepAlives {
     const message = LeaseKeepAlives.encode({ ids }).finish()
     const command = encodeCommand(CommandTag.LEASE_KEEP_ALIVE, message)
     const sentAt = performance.now()
-    this.#delays.sent(sentAt)
     try {
       const outcome = await this.#backend.submit(command, this.#backend.commandTimeoutMs)
       const { header, ttls } = LeaseKeepAlivesResponse.decode(answerOf(outcome))
       const revision = header?.revision ?? 0
       const now = performance.now()
-      this.#delays.succeeded(sentAt)
-      for (const [i, { history, done }] of batch.entries()) {
-        this.#delays.responded(history, now)
+      for (const [i, { peer, done }] of batch.entries()) {
+        this.#delays.responded(peer, sentAt, now)
         done({ ttl: ttls[i] ?? 0, revision })
       }
     } catch (error) {
@@ -139,8 +121,6 @@ export function serveKeepAlives(
     admit,
   }: { readonly peer: string; readonly admit: (id: string) => Promise<unknown> | null },
 ): void {
-  const history: KeepAliveHistory = { peer, respondedAt: null, hasSeveralLeases: false }
-  let firstId: string | null = null
   let unanswered = 0
   let isOpen = true
   let hasEnded = false
@@ -148,8 +128,6 @@ export function serveKeepAlives(
     if (hasEnded && unanswered === 0 && isOpen) stream.end()
   }
   stream.onMessage(({ ID }) => {
-    firstId ??= ID
-    history.hasSeveralLeases ||= ID !== firstId
     if (++unanswered === UNANSWERED_MAX) stream.pause()
     const done = (outcome: KeepAliveOutcome): void => {
       if (--unanswered === UNANSWERED_LOW) stream.resume()
@@ -163,8 +141,8 @@ export function serveKeepAlives(
       endOnceAnswered()
     }
     const admitted = admit(ID)
-    if (admitted === null) keepAlives.ask(ID, history, done)
-    else admitted.then(() => keepAlives.ask(ID, history, done), done)
+    if (admitted === null) keepAlives.ask(ID, peer, done)
+    else admitted.then(() => keepAlives.ask(ID, peer, done), done)
   })
   stream.onEnd(() => {
     hasEnded = true

@@ -8,7 +8,7 @@ import { KvMachine } from '../../../../src/machine/kv/kv-machine.js'
 import type { ServerStream } from '../../../../src/rpc/types.js'
 import type { EtcdBackend } from '../../../../src/server/etcd/backend.js'
 import { Headers } from '../../../../src/server/etcd/header.js'
-import { SPACING_MS } from '../../../../src/server/etcd/lease/keep-alive-delays.js'
+import { DELAY_MS } from '../../../../src/server/etcd/lease/keep-alive-delays.js'
 import { KeepAlives, serveKeepAlives } from '../../../../src/server/etcd/lease/keep-alives.js'
 import { command } from '../../machine/helpers.js'
 
@@ -86,16 +86,16 @@ function setup() {
   return { kv, open, grant, idleClients, run, commands: () => commands }
 }
 
-it('joins the keep-alives of idle clients into ten commands a second', async () => {
+it('joins the keep-alives of idle clients into a third as many commands', async () => {
   const { idleClients, run, commands } = setup()
-  const results = idleClients(150)
+  const results = idleClients(400)
   await run(async () => {
     await sleep(3_400)
     const before = commands()
-    await sleep(3_000)
-    expect(commands() - before).toBeLessThanOrEqual(31)
+    await sleep(1_000)
+    expect(commands() - before).toBeLessThanOrEqual(41)
   })
-  expect(results.every(({ ttl, delayMs }) => ttl === 10 && delayMs <= SPACING_MS + 1)).toBe(true)
+  expect(results.every(({ ttl, delayMs }) => ttl === 10 && delayMs <= DELAY_MS + 1)).toBe(true)
 })
 
 it.each([
@@ -120,17 +120,47 @@ it.each([
   })
 })
 
-it('delays a caller only once if it renews its leases in turn on a connection each', async () => {
-  const { open, grant, run } = setup()
-  const leases = Array.from({ length: 50 }, (_, i) => ({ id: grant(60), renew: open(`own${i}`) }))
-  let delayed = 0
+it.each([
+  ['streams of one connection', () => 'caller'],
+  ['connections', (i: number) => `caller${i}`],
+])('does not slow a caller that works between renewals, and rotates ten %s', async (_, peerOf) => {
+  const { open, grant, idleClients, run } = setup()
+  idleClients(100)
+  const streams = Array.from({ length: 10 }, (_, i) => open(peerOf(i)))
+  const delays: number[] = []
+  await run(async () => {
+    await sleep(3_400)
+    for (let round = 0; round < 5; round++)
+      for (const renew of streams) {
+        delays.push((await renew(grant(60))).delayMs)
+        await sleep(5)
+      }
+  })
+  expect(delays.filter((ms) => ms > 1)).toEqual([])
+})
+
+it('renews over 40 leases a second for a caller with an idle connection for each', async () => {
+  const { open, grant, idleClients, run } = setup()
+  idleClients(200)
+  const leases = Array.from({ length: 40 }, (_, i) => ({ id: grant(60), renew: open(`own${i}`) }))
   await run(async () => {
     for (let round = 0; round < 2; round++) {
+      const startedAt = performance.now()
+      for (const { id, renew } of leases) await renew(id)
+      expect(performance.now() - startedAt).toBeLessThan(1_000)
       await sleep(4_000)
-      for (const { id, renew } of leases) if ((await renew(id)).delayMs > 1) delayed++
     }
   })
-  expect(delayed).toBe(1)
+})
+
+it('does not delay a keep-alive if the time of the store is outdated', async () => {
+  const { open, grant, run } = setup()
+  const [id, renew] = [grant(5), open('caller')]
+  await run(async () => {
+    await renew(id)
+    await sleep(4_990)
+    expect((await renew(id)).ttl).toBe(5)
+  })
 })
 
 it.each([

@@ -5,8 +5,6 @@ import type { CommandOutcome, EtcdBackend } from '../../../../src/server/etcd/ba
 import { type KeepAliveOutcome, KeepAlives } from '../../../../src/server/etcd/lease/keep-alives.js'
 import { command } from '../../machine/helpers.js'
 
-const history = { peer: 'client', respondedAt: null, hasSeveralLeases: false }
-
 /** A store that applies commands when the test says so. */
 function setup() {
   const machine = new KvMachine()
@@ -55,7 +53,7 @@ test('joins the renewals of one turn into one command, and answers each', async 
   machine.apply(command.grant('8', 5), { index: 0, time: 0 })
   const told: KeepAliveOutcome[] = []
   for (const id of ['8', '1', '7', '8'])
-    keepAlives.ask(id, history, (outcome) => told.push(outcome))
+    keepAlives.ask(id, 'client', (outcome) => told.push(outcome))
   await turn()
   expect(asked).toHaveLength(1)
   await open()
@@ -66,7 +64,7 @@ test('queues renewals while commands are in progress, and then joins them', asyn
   const { keepAlives, asked, turn, open } = setup()
   let told = 0
   for (let i = 0; i < 20; i++) {
-    keepAlives.ask(String(i + 1), history, () => told++)
+    keepAlives.ask(String(i + 1), 'client', () => told++)
     await turn()
   }
   expect(asked).toHaveLength(4)
@@ -74,7 +72,7 @@ test('queues renewals while commands are in progress, and then joins them', asyn
   expect(asked).toHaveLength(5)
   await open()
   expect(told).toBe(20)
-  for (let i = 0; i < 10_000; i++) keepAlives.ask('1', history, () => told++)
+  for (let i = 0; i < 10_000; i++) keepAlives.ask('1', 'client', () => told++)
   while (told < 10_020) {
     await turn()
     await open()
@@ -86,7 +84,7 @@ test('reports the reason to all if nothing can be ordered', async () => {
   const { keepAlives, answer, turn, open } = setup()
   answer({ type: 'NotLeader', leader: null })
   const told: KeepAliveOutcome[] = []
-  for (const id of ['1', '2']) keepAlives.ask(id, history, (outcome) => told.push(outcome))
+  for (const id of ['1', '2']) keepAlives.ask(id, 'client', (outcome) => told.push(outcome))
   await turn()
   await open()
   expect(told).toHaveLength(2)
