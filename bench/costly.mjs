@@ -1,4 +1,4 @@
-// A modest client beside callers that overload its member. The method: docs/reference/performance.md#costly-callers. Linux.
+// A modest client beside callers that overload its member. The method: bench/README.md#costly-callers. Linux.
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { LOADS } from './costly/loads.mjs'

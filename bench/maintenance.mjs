@@ -1,4 +1,4 @@
-// The cost of restarting or replacing a member during writes. The method: docs/reference/performance.md#maintenance. Linux.
+// The cost of restarting or replacing a member during writes. The method: bench/README.md#maintenance. Linux.
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { describeMachine, ROOT } from './figures/setup.mjs'

@@ -1,4 +1,4 @@
-// Raft, PBFT and etcd under open-loop load on saturated links. The method: docs/reference/performance.md#overload. Linux.
+// Raft, PBFT and etcd under open-loop load on saturated links. The method: bench/README.md#overload. Linux.
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { availableParallelism } from 'node:os'
