@@ -8,7 +8,7 @@ import { latin1Decode } from '../../../base/latin1.js'
 import { LeaseGrantRequest, LeaseGrantResponse } from '../../../gen/etcd/api/etcdserverpb/rpc.js'
 import { CommandTag } from '../../../machine/kv/commands.js'
 import type { WatchHub } from '../../../machine/watch/hub.js'
-import { Code, RpcError } from '../../../rpc/status.js'
+import { Code, callerDisconnected, RpcError } from '../../../rpc/status.js'
 import type { CallContext } from '../../../rpc/types.js'
 import { type CommandCall, type CommandParts, runCommand } from '../commands.js'
 import { failAfterWrite } from '../errors.js'
@@ -64,6 +64,15 @@ export async function joinQueue(
   const joining = keys.ifCreatedAt(key, 0, create, [getOp(key)])
   const done = await (lease === asked ? joining : joining.catch(failAfterWrite))
   const { revision, kv, count } = done
+  // Nobody can release the lock of a disconnected client that never learned its lease. A free lock
+  // with the client's own lease must stay acquired:
+  // 1. The client disconnects, and retries with the same lease.
+  // 2. The retry finds the key, and returns the lock.
+  // 3. This request deletes the key, and a second client acquires the lock.
+  if (context.cancelled && lease !== asked) {
+    await leaveQueue(keys, key, revision)
+    return failAfterWrite(callerDisconnected())
+  }
   if (done.succeeded || kv === null)
     return { key, rev: revision, lease, revision, found: null, isAlone: count === 1 }
   return { key, rev: kv.createRevision, lease, revision, found: kv.value, isAlone: false }
@@ -95,12 +104,15 @@ export async function awaitTurn(
       await waitForAnyDeletion(parts.hub, watched, before.revision + 1, signal)
     }
   } catch (error) {
-    if (!isOurs) return failAfterWrite(error)
-    const afterwards = keys.afterwards()
-    // Ignore a failed deletion: the key is then deleted when its lease expires.
-    await afterwards.ifCreatedAt(place.key, place.rev, [deleteOp(place.key)]).catch(() => {})
+    if (isOurs) await leaveQueue(keys, place.key, place.rev)
     return failAfterWrite(error)
   }
+}
+
+/** Deletes the key. Ignores a failure: the key is then deleted when its lease expires. */
+async function leaveQueue(keys: Keyspace, key: Uint8Array, rev: number): Promise<void> {
+  const afterwards = keys.afterwards()
+  await afterwards.ifCreatedAt(key, rev, [deleteOp(key)]).catch(() => {})
 }
 
 /** Returns a signal that is aborted when the call is cancelled or its deadline passes. */

@@ -1,7 +1,10 @@
 /** Locks and elections, as clients of etcd use them. */
-import { afterEach, describe, expect, it } from 'vitest'
+import { afterEach, describe, expect, it, vi } from 'vitest'
 import type { LeaderResponse } from '../../../../src/gen/etcd/api/v3electionpb/v3election.js'
+import { CommandTag } from '../../../../src/machine/kv/commands.js'
 import { etcdElection, etcdLock } from '../../../../src/rpc/etcd-services.js'
+import { callerDisconnected } from '../../../../src/rpc/status.js'
+import { THIS_NODE } from '../../../../src/rpc/work-queue.js'
 import { b, command, put, t } from '../../machine/helpers.js'
 import { refusal } from './member.js'
 import { servedMember } from './served.js'
@@ -167,6 +170,41 @@ describe('elections', () => {
     await campaign('3', 'd')
     await heard('a', 'b', 'c', 'd')
     stream.cancel()
+  })
+})
+
+describe.each([
+  ['Lock', etcdLock.lock],
+  ['Campaign', etcdElection.campaign],
+])('a %s whose client disconnects during the commit', (_, method) => {
+  /** Returns whether the call's key still exists after the call has ended. */
+  async function leavesKey(lease: string): Promise<boolean> {
+    const { backend, routes, kv } = at.member
+    const call = {
+      ...THIS_NODE,
+      yieldTurn: async () => {
+        if (call.cancelled) throw callerDisconnected()
+      },
+    }
+    const { submit } = backend
+    vi.spyOn(backend, 'submit').mockImplementation((bytes, ...rest) => {
+      call.cancelled ||= bytes[0] === CommandTag.TXN
+      return submit(bytes, ...rest)
+    })
+    const route = routes.find((one) => one.method.path === method.path)
+    if (route?.kind !== 'unary') throw new Error('no such route')
+    await refusal(route.handler({ name: b('l'), lease, value: b('v') }, call as never))
+    const last = kv.eventsSince(2, 99)?.at(-1)
+    expect(last?.key).toMatch(/^l\//)
+    return last?.deleted === false
+  }
+
+  it('frees the lock if the server granted the lease', async () => {
+    expect(await leavesKey('0')).toBe(false)
+  })
+
+  it('keeps a free lock for its own lease, with which a retry may hold it', async () => {
+    expect(await leavesKey('1')).toBe(true)
   })
 })
 
