@@ -97,11 +97,10 @@ export function parseLine(value: unknown): ExportLine {
     )
   }
   if (line.end === true) return { type: 'end' }
-  const isList = Array.isArray(value)
-    ? 'a JSON array is not supported: put each row on its own line. '
-    : ''
+  if (Array.isArray(value))
+    throw invalid('this is a JSON array: pass --table and --key, or put each row on its own line')
   throw invalid(
-    `${isList}expected a line like {"table":"users","key":"ada","row":{...}}, or --table and --key for plain objects`,
+    'expected a line like {"table":"users","key":"ada","row":{...}}, or --table and --key for plain objects',
   )
 }
 

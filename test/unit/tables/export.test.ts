@@ -317,7 +317,7 @@ describe('an import', () => {
 
   it.each([
     [{ name: 'Ada' }, 'expected a line like'],
-    [[], 'put each row on its own line'],
+    [[], 'pass --table and --key, or put each row on its own line'],
     [{ table: 'a/b', key: 1, row: 1 }, 'a name must have'],
     [{ table: 'a', row: 1 }, '"key" is missing'],
     [{ table: 'a', key: 1.5, row: 1 }, 'a key must be a string'],
