@@ -16,7 +16,7 @@ import type { ServerStream } from '../../../rpc/types.js'
 import type { EtcdBackend } from '../backend.js'
 import { answerOf } from '../commands.js'
 import type { Headers } from '../header.js'
-import { DELAY_MS, KeepAliveDelays } from './keep-alive-delays.js'
+import { DELAY_MS, KeepAliveDelays, type KeepAliveSource } from './keep-alive-delays.js'
 
 export type KeepAliveOutcome =
   /** `ttl`: seconds from now on; 0 if the lease does not exist. */
@@ -28,8 +28,7 @@ const WAITING_MAX = 200_000
 
 interface PendingKeepAlive {
   readonly id: string
-  /** Identifies the connection. */
-  readonly peer: string
+  readonly source: KeepAliveSource
   readonly done: (outcome: KeepAliveOutcome) => void
 }
 
@@ -48,14 +47,14 @@ export class KeepAlives {
   }
 
   /** Queues a keep-alive for the lease. Calls `done` once, asynchronously. */
-  ask(id: string, peer: string, done: (outcome: KeepAliveOutcome) => void): void {
+  ask(id: string, source: KeepAliveSource, done: (outcome: KeepAliveOutcome) => void): void {
     if (this.#waiting.length >= WAITING_MAX) {
       const error = new RpcError(Code.RESOURCE_EXHAUSTED, 'etcdserver: too many requests')
       setImmediate(() => done(error))
       return
     }
-    this.#waiting.push({ id, peer, done })
-    if (!this.#delays.mayWait(id, peer, performance.now())) this.#endDelay()
+    this.#waiting.push({ id, source, done })
+    if (!this.#delays.mayWait(id, source, performance.now())) this.#endDelay()
     else if (this.#waiting.length === 1) this.#timer = setTimeout(() => this.#endDelay(), DELAY_MS)
   }
 
@@ -92,8 +91,8 @@ export class KeepAlives {
       const { header, ttls } = LeaseKeepAlivesResponse.decode(answerOf(outcome))
       const revision = header?.revision ?? 0
       const now = performance.now()
-      for (const [i, { peer, done }] of batch.entries()) {
-        this.#delays.responded(peer, sentAt, now)
+      for (const [i, { source, done }] of batch.entries()) {
+        this.#delays.responded(source, sentAt, now)
         done({ ttl: ttls[i] ?? 0, revision })
       }
     } catch (error) {
@@ -121,6 +120,7 @@ export function serveKeepAlives(
     admit,
   }: { readonly peer: string; readonly admit: (id: string) => Promise<unknown> | null },
 ): void {
+  const source: KeepAliveSource = { peer, respondedAt: null }
   let unanswered = 0
   let isOpen = true
   let hasEnded = false
@@ -141,8 +141,8 @@ export function serveKeepAlives(
       endOnceAnswered()
     }
     const admitted = admit(ID)
-    if (admitted === null) keepAlives.ask(ID, peer, done)
-    else admitted.then(() => keepAlives.ask(ID, peer, done), done)
+    if (admitted === null) keepAlives.ask(ID, source, done)
+    else admitted.then(() => keepAlives.ask(ID, source, done), done)
   })
   stream.onEnd(() => {
     hasEnded = true

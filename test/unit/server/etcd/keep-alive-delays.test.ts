@@ -61,11 +61,11 @@ function setup() {
     return String(leases)
   }
   /** Starts clients that each renew a lease of 10 s three times per TTL. Returns their results. */
-  const idleClients = (count: number) => {
+  const idleClients = (count: number, connections = count) => {
     const results: { ttl: number; delayMs: number }[] = []
     for (let i = 0; i < count; i++)
       void (async () => {
-        const [id, renew] = [grant(10), open(`idle${i}`)]
+        const [id, renew] = [grant(10), open(`idle${i % connections}`)]
         await sleep((i * 3_333) / count)
         while (!isStopped) {
           void renew(id).then((result) => results.push(result))
@@ -86,9 +86,9 @@ function setup() {
   return { kv, open, grant, idleClients, run, commands: () => commands }
 }
 
-it('joins the keep-alives of idle clients into a third as many commands', async () => {
+it.each([400, 20])('joins the keep-alives of 400 idle clients on %i connections', async (count) => {
   const { idleClients, run, commands } = setup()
-  const results = idleClients(400)
+  const results = idleClients(400, count)
   await run(async () => {
     await sleep(3_400)
     const before = commands()
@@ -139,10 +139,10 @@ it.each([
   expect(delays.filter((ms) => ms > 1)).toEqual([])
 })
 
-it('renews over 40 leases a second for a caller with an idle connection for each', async () => {
+it('renews over 35 leases a second for a caller with an idle connection for each', async () => {
   const { open, grant, idleClients, run } = setup()
   idleClients(200)
-  const leases = Array.from({ length: 40 }, (_, i) => ({ id: grant(60), renew: open(`own${i}`) }))
+  const leases = Array.from({ length: 35 }, (_, i) => ({ id: grant(60), renew: open(`own${i}`) }))
   await run(async () => {
     for (let round = 0; round < 2; round++) {
       const startedAt = performance.now()

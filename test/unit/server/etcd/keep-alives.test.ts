@@ -53,7 +53,7 @@ test('joins the renewals of one turn into one command, and answers each', async 
   machine.apply(command.grant('8', 5), { index: 0, time: 0 })
   const told: KeepAliveOutcome[] = []
   for (const id of ['8', '1', '7', '8'])
-    keepAlives.ask(id, 'client', (outcome) => told.push(outcome))
+    keepAlives.ask(id, { peer: 'client', respondedAt: null }, (outcome) => told.push(outcome))
   await turn()
   expect(asked).toHaveLength(1)
   await open()
@@ -64,7 +64,7 @@ test('queues renewals while commands are in progress, and then joins them', asyn
   const { keepAlives, asked, turn, open } = setup()
   let told = 0
   for (let i = 0; i < 20; i++) {
-    keepAlives.ask(String(i + 1), 'client', () => told++)
+    keepAlives.ask(String(i + 1), { peer: 'client', respondedAt: null }, () => told++)
     await turn()
   }
   expect(asked).toHaveLength(4)
@@ -72,7 +72,8 @@ test('queues renewals while commands are in progress, and then joins them', asyn
   expect(asked).toHaveLength(5)
   await open()
   expect(told).toBe(20)
-  for (let i = 0; i < 10_000; i++) keepAlives.ask('1', 'client', () => told++)
+  for (let i = 0; i < 10_000; i++)
+    keepAlives.ask('1', { peer: 'client', respondedAt: null }, () => told++)
   while (told < 10_020) {
     await turn()
     await open()
@@ -84,7 +85,8 @@ test('reports the reason to all if nothing can be ordered', async () => {
   const { keepAlives, answer, turn, open } = setup()
   answer({ type: 'NotLeader', leader: null })
   const told: KeepAliveOutcome[] = []
-  for (const id of ['1', '2']) keepAlives.ask(id, 'client', (outcome) => told.push(outcome))
+  for (const id of ['1', '2'])
+    keepAlives.ask(id, { peer: 'client', respondedAt: null }, (outcome) => told.push(outcome))
   await turn()
   await open()
   expect(told).toHaveLength(2)
