@@ -1,11 +1,12 @@
 // The README's benchmark table. It copies its values from docs/reference/performance.md, so the two cannot disagree.
-import { blockOf, blocksOf, paragraph, table, withBlock } from './markdown.mjs'
+import { blockOf, paragraph, table, withBlock } from './markdown.mjs'
 
 /** Returns `readme` with the results that `page` records. Throws if one of them is missing. */
 export function withSummary(readme, page) {
-  const sections = ['requests', 'failover', 'footprint'].map((name) => blockOf(page, name))
-  const [requests, failover, footprint] = sections
-  const secure = blocksOf(page).includes('secure') ? [blockOf(page, 'secure')] : []
+  const sections = ['requests', 'secure', 'failover', 'footprint'].map((name) =>
+    blockOf(page, name),
+  )
+  const [requests, secure, failover, footprint] = sections
   const pair = (section, label) => cellsOf(section, label).slice(0, 2)
   // A cell has the median, followed by the maximum in brackets.
   const failoverTimes = (failure) =>
@@ -13,10 +14,7 @@ export function withSummary(readme, page) {
   const rows = [
     ['writes per second, one client', ...pair(requests, 'Put, one client')],
     ['writes per second, 100 clients', ...pair(requests, 'Put, 100 clients')],
-    ...secure.map((section) => [
-      'the same, with mutual TLS and users',
-      ...pair(section, 'Puts a second'),
-    ]),
+    ['the same, with mutual TLS and users', ...pair(secure, 'Puts a second')],
     [
       'linearizable reads per second, 100 clients',
       ...pair(requests, 'linearizable Range, 100 clients'),
@@ -27,7 +25,7 @@ export function withSummary(readme, page) {
     ['CPU time of an idle node, per second', ...pair(footprint, 'CPU in each idle second')],
   ]
   // Sections can be measured separately, with different versions or hardware.
-  const setups = new Set([...sections, ...secure].map(setupOf))
+  const setups = new Set(sections.map(setupOf))
   const summary = [table(['three Raft nodes', 'etcd', 'Quorate'], rows), ...setups]
   return withBlock(readme, 'summary', summary.join('\n\n'))
 }
