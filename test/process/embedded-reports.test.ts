@@ -105,12 +105,16 @@ it('a store without a client port stops writes if the states differ', SLOW, asyn
   }
   const { start } = await embedded(3, 'raft', true)
   const more = (name: string) => name === 'n3' && { machine: new Forgetful() }
-  const [node] = await Promise.all(
+  const nodes = await Promise.all(
     THREE.map((n) => start(n, { stateCheckMs: 200, log: SILENT, ...more(n) })),
   )
+  const [node] = nodes
   await node!.leaderKnown()
   await node!.client.put('a', '1')
-  await expect.poll(() => warningsOf(node!), POLL).toMatch('of n3 differs')
+  // Only the leader compares the stores periodically. The others learn the result from the alarm.
+  const allWarnings = async () => (await Promise.all(nodes.map(warningsOf))).join()
+  await expect.poll(allWarnings, POLL).toMatch('of n3 differs')
+  await expect.poll(() => warningsOf(node!), POLL).toMatch('replace n3')
   await expect.poll(async () => (await node!.client.alarms()).alarms, POLL).toHaveLength(1)
   await expect(node!.client.put('a', '2')).rejects.toThrow('corrupt cluster')
 })
