@@ -12,11 +12,11 @@ const FILES_MORE_THAN_CORES = 1
 const CLUSTERS = 2
 
 /** The projects of test/unit. */
-const UNIT = ['unit', 'node-sim']
+const UNIT = ['unit', 'whole-nodes']
 /** The part of test/process that `npm test` runs: real clusters of each protocol. */
 const FIRST_STEPS = ['test/process/{dev,terminal}.test.ts']
 /** These replace the timers of their process, so they share no worker with tests that use real ones. */
-const NODE_SIM = ['test/unit/node-sim/*.test.ts']
+const WHOLE_NODES = ['test/unit/self-test/nodes/*.test.ts']
 /** Checks latencies, so nothing else may run beside it. */
 const CHECK_PERF = ['test/suites/interop/check-perf.test.ts']
 /** The documented recoveries that the tutorial's cluster cannot show: a halted 0.6.0, and a custom machine. */
@@ -56,10 +56,10 @@ const sharedWorkers: TestUserConfig = {
 const PROJECTS: Record<string, TestUserConfig> = {
   unit: {
     ...sharedWorkers,
-    exclude: NODE_SIM,
+    exclude: WHOLE_NODES,
     maxWorkers: availableParallelism() + FILES_MORE_THAN_CORES,
   },
-  'node-sim': { ...sharedWorkers, include: NODE_SIM, maxWorkers: availableParallelism() },
+  'whole-nodes': { ...sharedWorkers, include: WHOLE_NODES, maxWorkers: availableParallelism() },
   'first-steps': { include: FIRST_STEPS, isolate: false, maxWorkers: CLUSTERS },
   // Each file has a process of its own, as some move the clock or block the event loop.
   process: { exclude: FIRST_STEPS, maxWorkers: CLUSTERS },

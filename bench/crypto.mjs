@@ -6,9 +6,9 @@ import { cpus } from 'node:os'
 import { Worker } from 'node:worker_threads'
 import { Keyring } from '../dist/consensus/authentication/keyring.js'
 import { signRequests } from '../dist/consensus/authentication/sealed.js'
-import { browserSuite } from '../dist/crypto/browser.js'
 import { libsodium, openSsl } from '../dist/crypto/ed25519.js'
 import { createNodeSuite, nodeSuite } from '../dist/crypto/node.js'
+import { browserSuite } from '../dist/self-test/portable-crypto.js'
 
 const WORKER = `
 const { parentPort, workerData } = require('node:worker_threads')

@@ -5,12 +5,12 @@
 import { randomBytes } from 'node:crypto'
 import { seededRandom } from '../dist/base/random.js'
 import { nodeSuite } from '../dist/crypto/node.js'
-import { Cluster } from '../dist/node-sim/cluster.js'
-import { replaceGlobals } from '../dist/node-sim/globals.js'
-import { drawPlan, withOverload } from '../dist/node-sim/plan.js'
+import { Cluster } from '../dist/self-test/nodes/cluster.js'
+import { replaceGlobals } from '../dist/self-test/nodes/globals.js'
+import { drawPlan, withOverload } from '../dist/self-test/nodes/plan.js'
 // Loads the protocols before time is simulated.
-import '../dist/node-sim/run.js'
-import { Runtime } from '../dist/node-sim/runtime.js'
+import '../dist/self-test/nodes/run.js'
+import { Runtime } from '../dist/self-test/nodes/runtime.js'
 import { World } from '../dist/sim/world.js'
 import { median } from './support/report.mjs'
 

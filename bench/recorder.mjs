@@ -4,10 +4,10 @@
 import { createHash } from 'node:crypto'
 import * as Pbft from '../dist/consensus/pbft/index.js'
 import * as Raft from '../dist/consensus/raft/index.js'
+import { recordablePbft } from '../dist/diagnostics/incident/pbft.js'
+import { recordableRaft } from '../dist/diagnostics/incident/raft.js'
+import { Recorder } from '../dist/diagnostics/incident/recorder.js'
 import { messageEncoder } from '../dist/node/protocols/raft.js'
-import { recordablePbft } from '../dist/replica/incident/pbft.js'
-import { recordableRaft } from '../dist/replica/incident/raft.js'
-import { Recorder } from '../dist/replica/incident/recorder.js'
 
 const [name = 'raft'] = process.argv.slice(2)
 const isRaft = name === 'raft'

@@ -13,6 +13,6 @@ const files = readdirSync(folder, { recursive: true }).filter((file) =>
 for (const file of files.map((one) => one.replaceAll('\\', '/')).sort())
   hash.update(`${file}\n${readFileSync(join(folder, file), 'utf8').replaceAll('\r\n', '\n')}`)
 
-const compiled = join(root, 'dist/replica/incident/build.js')
+const compiled = join(root, 'dist/diagnostics/incident/build.js')
 const text = `export const BUILD = '${hash.digest('hex').slice(0, 12)}';\n`
 if (readFileSync(compiled, 'utf8') !== text) writeFileSync(compiled, text)

@@ -1,8 +1,8 @@
 // Finds the files, flags and commands that a page names although they do not exist. Needs `tsc -b`.
 import { readdirSync, readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { ETCD_FLAGS } from '../dist/cli/etcd-flags.js'
 import { buildProgram } from '../dist/cli/program/program.js'
+import { ETCD_FLAGS } from '../dist/cli/serve/etcd-flags.js'
 
 const FOLDERS = [
   ...['.ci', '.github', 'bench', 'bin', 'deploy', 'docs', 'examples'],

@@ -9,7 +9,7 @@ import { availableParallelism } from 'node:os'
 import { resolve } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { parseArgs } from 'node:util'
-import { MODES } from '../dist/sim/modes.js'
+import { MODES } from '../dist/self-test/modes.js'
 
 /** The seeds of the sample and of a long run. Modes with `-members` are a part of those without. */
 const COUNTS = {

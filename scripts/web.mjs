@@ -12,8 +12,8 @@ const rolldownOptions = { checks: { bundlerTimings: false } }
 const coreBuild = {
   name: 'core-build',
   load: (id) =>
-    resolve(id) === join(root, 'src/replica/incident/build.ts')
-      ? readFileSync(join(root, 'dist/replica/incident/build.js'), 'utf8')
+    resolve(id) === join(root, 'src/diagnostics/incident/build.ts')
+      ? readFileSync(join(root, 'dist/diagnostics/incident/build.js'), 'utf8')
       : null,
 }
 const isWatching = process.argv.includes('--watch')

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { parse, parseAllDocuments } from 'yaml'
 import { z } from 'zod'
 import { readHistory, readWatchHistory } from '../../dist/check/index.js'
-import { gatherSettings } from '../../dist/cli/serve-written.js'
+import { gatherSettings } from '../../dist/cli/serve/written.js'
 import { ROOT } from './read.mjs'
 
 /** A document with one of these keys configures Kubernetes, Helm, Prometheus, Compose or a workflow. */

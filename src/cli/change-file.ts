@@ -18,8 +18,8 @@ import {
   signaturesFromJson,
   signaturesToJson,
 } from '../crypto/key-change-file.js'
-import { readTextFile } from '../crypto/text-file.js'
 import { replaceFileSync } from '../node/host/small-file.js'
+import { readTextFile } from '../os/text-file.js'
 import { CliError, EXIT, usageError } from './errors.js'
 import { encodeAdminCommands, joinWords, splitWords, type Words } from './parse/admin-command.js'
 

@@ -4,8 +4,8 @@ import { equalBytes, toHex } from '../base/bytes.js'
 import type { Signer } from '../consensus/authentication/suite.js'
 import { type ClusterKeys, readClusterFile } from '../crypto/cluster-file.js'
 import { readKeyFile } from '../crypto/key-file.js'
-import { KeyFileError } from '../crypto/private-file.js'
-import { readTextFile } from '../crypto/text-file.js'
+import { KeyFileError } from '../os/private-file.js'
+import { readTextFile } from '../os/text-file.js'
 import { usageError } from './errors.js'
 
 /** Reads the file of a PBFT cluster. Throws CliError if it is invalid, or of a Raft cluster. */

@@ -1,8 +1,8 @@
 /** Creates keys and related files, which are never overwritten. */
 import { basename, dirname } from 'node:path'
 import { messageOf, systemCode } from '../base/error-code.js'
-import { DEV_KEY_MARKER_SUFFIX, ignoresModes, KeyFileError } from '../crypto/private-file.js'
 import { createFileSync, pathExists } from '../node/host/small-file.js'
+import { DEV_KEY_MARKER_SUFFIX, ignoresModes, KeyFileError } from '../os/private-file.js'
 
 const KEY_FILE_MODE = 0o600
 

@@ -1,6 +1,6 @@
 /** The signal handling of processes that run until they are stopped. */
-import type { ProcessLog } from './log/open-log.js'
-import { serviceManager } from './service-manager.js'
+import type { ProcessLog } from './serve/log/open-log.js'
+import { serviceManager } from './serve/service-manager.js'
 import { handleSignals, STOP_SIGNALS } from './signals.js'
 
 /** Signals within this time count as one, because terminals and npm send them twice. */

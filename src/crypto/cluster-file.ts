@@ -12,11 +12,11 @@ import { KeyError } from '../consensus/authentication/suite.js'
 import { GENESIS_FEATURES, type Genesis } from '../consensus/genesis.js'
 import { isReplicaId } from '../consensus/ids.js'
 import { type KeyChange, kindOf, NO_ENDPOINT, replicasBefore } from '../consensus/key-change.js'
+import { KeyFileError } from '../os/private-file.js'
+import { readTextFile } from '../os/text-file.js'
 import { clusterIdOf } from './cluster-id.js'
 import { fromJson, KeyChangeJson, keysOf, toJson } from './key-change-file.js'
-import { KeyFileError } from './private-file.js'
 import { checkPublicKey } from './strict.js'
-import { readTextFile } from './text-file.js'
 
 const CLUSTER_FILE_VERSION = 1
 /** The version of a file with `authEnabled`, which has no root user. */

@@ -3,8 +3,8 @@
  * with it.
  */
 import { randomBytes } from 'node:crypto'
-import { KeyFileError, readPrivateFile } from './private-file.js'
-import { encodingWarning } from './text-file.js'
+import { KeyFileError, readPrivateFile } from '../os/private-file.js'
+import { encodingWarning } from '../os/text-file.js'
 
 const BYTES = 32
 /** Length of a secret made by `openssl rand -base64 16`, without padding. */

@@ -5,8 +5,8 @@
  */
 import { type KeyObject, sign, verify } from 'node:crypto'
 import { SIGNATURE_BYTES } from '../consensus/authentication/suite.js'
+import { requireInstalled } from '../os/package-files.js'
 import { PRIVATE_KEY_BYTES, publicKeyObject, rawPrivateKey, rawPublicKey } from './der.js'
-import { requireInstalled } from './package-files.js'
 
 export interface Ed25519 {
   readonly library: 'libsodium' | 'OpenSSL'

@@ -19,8 +19,8 @@ import {
   URL_BYTES_MAX,
 } from '../consensus/key-change.js'
 import { quorum } from '../consensus/pbft/quorum.js'
+import { KeyFileError } from '../os/private-file.js'
 import { nodeSuite } from './node.js'
-import { KeyFileError } from './private-file.js'
 
 const hexOf = (bytes: number) =>
   z.string().regex(new RegExp(`^[0-9a-f]{${2 * bytes}}$`), `expected ${2 * bytes} hex digits`)

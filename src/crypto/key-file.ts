@@ -4,9 +4,9 @@
  */
 import { createPrivateKey, generateKeyPairSync } from 'node:crypto'
 import type { Signer } from '../consensus/authentication/suite.js'
+import { KeyFileError, readPrivateFile } from '../os/private-file.js'
+import { pemOrDer } from '../os/text-file.js'
 import { signerOf } from './node.js'
-import { KeyFileError, readPrivateFile } from './private-file.js'
-import { pemOrDer } from './text-file.js'
 
 export interface NewKey {
   readonly pem: string

@@ -1,5 +1,5 @@
 import { dirname, join } from 'node:path'
-import { resolveInstalled } from '../crypto/package-files.js'
+import { resolveInstalled } from '../os/package-files.js'
 
 /** Returns the directory with the web pages. A bundled application may lack it. */
 export function pagesFolder(): string {

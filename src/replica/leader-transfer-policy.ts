@@ -6,7 +6,7 @@
 import { assert } from '../base/assert.js'
 import type { HandOverReason } from '../consensus/contract.js'
 import type { NodeId } from '../consensus/ids.js'
-import type { Delay } from './delays.js'
+import type { Delay } from '../diagnostics/delays.js'
 
 /** The number of recent periods, of one election timeout each, whose delays are kept. */
 const WINDOW_PERIODS = 30

@@ -5,7 +5,7 @@
 import type { HandOverReason } from '../consensus/contract.js'
 import type { Index, NodeId } from '../consensus/ids.js'
 import { voteResult } from '../consensus/quorum.js'
-import type { Delays } from './delays.js'
+import type { Delays } from '../diagnostics/delays.js'
 import type { Driver } from './driver/driver.js'
 import { LeaderTransferPolicy } from './leader-transfer-policy.js'
 import type { Clock, Peers } from './surroundings.js'

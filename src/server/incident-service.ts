@@ -1,7 +1,7 @@
 /** quorate.v1.Incidents: serves this node's incident recordings, in message-sized chunks. */
 import { concat } from '../base/bytes.js'
+import { encodeFrame, type Frame } from '../diagnostics/incident/format.js'
 import type { ReadIncidentResponse, StoredIncident } from '../gen/quorate/v1/incidents.js'
-import { encodeFrame, type Frame } from '../replica/incident/format.js'
 import { incidents } from '../rpc/services.js'
 import { Code, RpcError } from '../rpc/status.js'
 import { type Route, unary } from '../rpc/types.js'

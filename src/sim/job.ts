@@ -31,7 +31,7 @@ export interface Job {
   readonly smallLimits?: boolean
   /** Members change during the run, whatever the seed draws. */
   readonly memberChanges?: boolean
-  /** Run whole nodes and their clients (`src/node-sim`). This is not possible in a browser. */
+  /** Run whole nodes and their clients (`src/self-test/nodes`). This is not possible in a browser. */
   readonly wholeNodes?: boolean
   /** With `wholeNodes`: the clients use `quorate/tables`. */
   readonly tables?: boolean

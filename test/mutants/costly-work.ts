@@ -5,7 +5,7 @@ const QUEUE = 'rpc/work-queue.test.ts'
 const READS = 'node/reads.test.ts'
 const SESSIONS = 'node/full-sessions.test.ts'
 const WRITES = 'node/large-writes.test.ts'
-const NODES = 'node-sim/large-requests.test.ts'
+const NODES = 'self-test/nodes/large-requests.test.ts'
 const STEPS = 'machine/steps.test.ts'
 
 export const BUGS: Bugs = {
@@ -84,7 +84,7 @@ export const BUGS: Bugs = {
     caughtBy: { test: { file: 'node/memory.test.ts', title: 'does not count responses' } },
   },
   'large-deletion-always-proposed': {
-    file: 'server/etcd/space-guard.ts',
+    file: 'node/data/space-guard.ts',
     find: 'RESPONSE_COPIES * (responseBytes ?? store.space.responseBytes(command))',
     replace: '0',
     why: 'A deletion with prev_kv exceeds the memory of every member, and again at each start.',
@@ -158,7 +158,7 @@ export const BUGS: Bugs = {
     find: 'shared.hold()',
     replace: 'null',
     why: 'A few lists exceed the memory of every PBFT replica.',
-    caughtBy: { test: { file: 'server/large-reply.test.ts', title: 'until the last stream' } },
+    caughtBy: { test: { file: 'node/large-reply.test.ts', title: 'until the last stream' } },
   },
   'unread-stream-keeps-its-reservation': {
     file: 'rpc/grpc-stream.ts',

@@ -103,7 +103,7 @@ export const BUGS: Bugs = {
     caughtBy: {
       mode: 'raft-members',
       test: {
-        file: 'sim/explore.test.ts',
+        file: 'self-test/explore.test.ts',
         title:
           'one in which only the new majority knows of a replaced voter is searched completely',
       },

@@ -1,7 +1,7 @@
 /** Bugs that take a slow link for one that loses messages, or that let a backlog grow. */
 import type { Bugs } from './support/mutant.js'
 
-const NODES = 'node-sim/overload.test.ts'
+const NODES = 'self-test/nodes/overload.test.ts'
 
 export const BUGS: Bugs = {
   'forwarded-again-on-a-timer': {

@@ -24,11 +24,11 @@ export const BUGS: Bugs = {
     caughtBy: { mode: 'pbft-votes' },
   },
   'votes-of-the-primary-only': {
-    file: 'server/etcd/auto-compaction.ts',
+    file: 'node/data/auto-compaction.ts',
     find: 'votes?.areEnabled === true || this.#parts.leads()',
     replace: 'this.#parts.leads()',
     why: 'Only the primary votes for its retention, so the history stays.',
-    caughtBy: { test: { file: 'node-sim/maintenance.test.ts', title: 'expire a lease' } },
+    caughtBy: { test: { file: 'self-test/nodes/maintenance.test.ts', title: 'expire a lease' } },
   },
   'votes-of-former-keys': {
     file: 'consensus/pbft/epochs.ts',
@@ -100,22 +100,24 @@ export const BUGS: Bugs = {
     find: 'requests.votes.recount()',
     replace: '',
     why: 'An alarm stays although one of its f+1 replicas was replaced.',
-    caughtBy: { test: { file: 'node-sim/maintenance.test.ts', title: 'end an alarm that rests' } },
+    caughtBy: {
+      test: { file: 'self-test/nodes/maintenance.test.ts', title: 'end an alarm that rests' },
+    },
   },
   'votes-never-withdrawn': {
-    file: 'server/etcd/space-guard.ts',
+    file: 'node/data/space-guard.ts',
     find: 'this.#wasOver ||= this.#votes?.asksForAlarm === true',
     replace: '',
     why: 'A vote that was held back until after a restart stands for ever.',
-    caughtBy: { test: { file: 'node-sim/maintenance.test.ts', title: 'withdraw a vote' } },
+    caughtBy: { test: { file: 'self-test/nodes/maintenance.test.ts', title: 'withdraw a vote' } },
   },
   'votes-paused-by-others': {
-    file: 'server/etcd/space-compaction.ts',
+    file: 'node/data/space-compaction.ts',
     find: 'if (this.#parts.votes?.areEnabled === true) return\n',
     replace: '\n',
     why: 'Tiny compactions of a faulty replica keep the others from voting for theirs.',
     caughtBy: {
-      test: { file: 'server/etcd/space-reserve.test.ts', title: 'votes again after its own pause' },
+      test: { file: 'node/space-reserve.test.ts', title: 'votes again after its own pause' },
     },
   },
   'votes-for-many-snapshots': {

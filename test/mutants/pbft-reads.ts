@@ -81,13 +81,13 @@ export const BUGS: Bugs = {
     },
   },
   'unordered-answer-passes-for-ordered': {
-    file: 'server/signed-replies.ts',
+    file: 'node/requests/signed-replies.ts',
     find: 'readEpoch === undefined ? digest : readDigest(voice, digest, readEpoch)',
     replace: 'digest',
     why: 'The answer of a replica that is behind can be shown to a client that has ordered its read, and counts among f+1.',
     caughtBy: {
       test: {
-        file: 'server/signed-replies.test.ts',
+        file: 'node/signed-replies.test.ts',
         title: 'gets an answer that is valid neither',
       },
     },

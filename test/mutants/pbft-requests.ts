@@ -2,7 +2,7 @@
 import type { Bugs } from './support/mutant.js'
 
 const MALFORMED = 'authentication/malformed-requests.test.ts'
-const FORWARDED = 'node-sim/forwarded-upgrades.test.ts'
+const FORWARDED = 'self-test/nodes/forwarded-upgrades.test.ts'
 const EXECUTED = 'machine/upgrade-authorization.test.ts'
 
 export const BUGS: Bugs = {

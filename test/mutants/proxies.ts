@@ -114,7 +114,7 @@ export const BUGS: Bugs = {
     why: 'Behind one address, a client stays on a member that is cut off (happened in 0.7.0).',
     caughtBy: {
       test: {
-        file: 'node-sim/balancers.test.ts',
+        file: 'self-test/nodes/balancers.test.ts',
         title: 'works within 5 s if its member is cut off',
       },
     },
@@ -150,7 +150,10 @@ export const BUGS: Bugs = {
     replace: '2 *',
     why: 'A client on a slow link sees no progress, and sends a large write again (happened in 0.7.0).',
     caughtBy: {
-      test: { file: 'node-sim/balancers.test.ts', title: 'tables send a write of 300 KB once' },
+      test: {
+        file: 'self-test/nodes/balancers.test.ts',
+        title: 'tables send a write of 300 KB once',
+      },
     },
   },
   'peer-hello-without-deadline': {

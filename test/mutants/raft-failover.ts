@@ -85,7 +85,7 @@ export const BUGS: Bugs = {
     replace: 'this.measured(performance.now() - since)',
     why: 'A leader is deposed for a short pause of its process, although its machine answers.',
     caughtBy: {
-      test: { file: 'node-sim/lost-machine.test.ts', title: 'through pauses of T less' },
+      test: { file: 'self-test/nodes/lost-machine.test.ts', title: 'through pauses of T less' },
     },
   },
   'probe-ignores-the-round-trip': {
@@ -94,7 +94,7 @@ export const BUGS: Bugs = {
     replace: 'waitMsMin / STEPS',
     why: 'A distant leader is deposed for a short pause of its process, as the answer of its machine comes too late.',
     caughtBy: {
-      test: { file: 'node-sim/lost-machine.test.ts', title: 'through pauses of T less' },
+      test: { file: 'self-test/nodes/lost-machine.test.ts', title: 'through pauses of T less' },
     },
   },
   'probe-ignores-arriving-bytes': {
@@ -102,7 +102,9 @@ export const BUGS: Bugs = {
     find: 'this.receivedBytes += bytes.length',
     replace: '',
     why: 'A leader is given up while a large message of it arrives over a congested link.',
-    caughtBy: { test: { file: 'node-sim/lost-machine.test.ts', title: 'a large message arrives' } },
+    caughtBy: {
+      test: { file: 'self-test/nodes/lost-machine.test.ts', title: 'a large message arrives' },
+    },
   },
   'equal-priorities-swing': {
     file: 'replica/leader-transfer-policy.ts',

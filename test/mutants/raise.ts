@@ -29,7 +29,7 @@ export const BUGS: Bugs = {
     replace: 'sequence: ++this.#sequence, time: Date.now() }',
     why: 'The time between the last write of one deploy and the first of the next cannot be restored.',
     caughtBy: {
-      test: { file: 'node-sim/raise.test.ts', title: 'gets nothing from a restored store' },
+      test: { file: 'self-test/nodes/raise.test.ts', title: 'gets nothing from a restored store' },
     },
   },
 }

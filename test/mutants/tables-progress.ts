@@ -64,13 +64,13 @@ export const BUGS: Bugs = {
     },
   },
   'full-store-keeps-its-history': {
-    file: 'server/etcd/space-guard.ts',
+    file: 'node/data/space-guard.ts',
     find: 'compaction?.look(this.#isSettled && this.#isAnyActive())',
     replace: 'compaction?.look(false)',
     why: 'A full store does not compact what its workers have deleted, so the alarm stays.',
     caughtBy: {
       mode: 'raft-progress',
-      test: { file: 'server/etcd/space-reserve.test.ts', title: 'ends its alarm after deletions' },
+      test: { file: 'node/space-reserve.test.ts', title: 'ends its alarm after deletions' },
     },
   },
 }

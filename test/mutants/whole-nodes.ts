@@ -181,7 +181,7 @@ export const BUGS: Bugs = {
     },
   },
   'node-no-space-ends-by-itself': {
-    file: 'server/etcd/space-guard.ts',
+    file: 'node/data/space-guard.ts',
     find: 'this.#isOver(this.#rejectedBytes)',
     replace: 'this.#isOver(0)',
     why: 'NOSPACE ends although nothing was freed, and the same write is rejected again.',
@@ -189,7 +189,7 @@ export const BUGS: Bugs = {
       mode: 'raft-nodes',
       rare: true,
       test: {
-        file: 'server/etcd/space-guard.test.ts',
+        file: 'node/space-guard.test.ts',
         title: 'when there is space for what was rejected',
       },
     },
@@ -288,7 +288,7 @@ export const BUGS: Bugs = {
     why: 'A member accepts clients as soon as it has caught up, so their writes wait there while other members have a leader.',
     caughtBy: {
       mode: 'raft-nodes',
-      test: { file: 'node-sim/lone-restart.test.ts', title: 'a lone member of raft' },
+      test: { file: 'self-test/nodes/lone-restart.test.ts', title: 'a lone member of raft' },
     },
   },
   'port-stays-closed-without-a-leader': {
@@ -296,14 +296,18 @@ export const BUGS: Bugs = {
     find: 'node.status.readiness.connectable',
     replace: 'node.status.readiness.started',
     why: 'A member without a leader never accepts clients, although it could serve stale reads.',
-    caughtBy: { test: { file: 'node-sim/lone-restart.test.ts', title: 'a lone member of raft' } },
+    caughtBy: {
+      test: { file: 'self-test/nodes/lone-restart.test.ts', title: 'a lone member of raft' },
+    },
   },
   'port-wait-counts-from-zero': {
     file: 'node/start-node.ts',
     find: '  node.status.begin()\n',
     replace: '',
     why: 'The wait for a leader includes the time in which the log was read, so after a slow start there is none.',
-    caughtBy: { test: { file: 'node-sim/lone-restart.test.ts', title: 'a lone member of raft' } },
+    caughtBy: {
+      test: { file: 'self-test/nodes/lone-restart.test.ts', title: 'a lone member of raft' },
+    },
   },
   'port-wait-ignores-the-last-leader': {
     file: 'node/status/readiness.ts',
@@ -317,7 +321,9 @@ export const BUGS: Bugs = {
     find: 'orders: this.cannotOrder() === null && mayStart',
     replace: 'orders: this.leaderKnown',
     why: 'A PBFT replica accepts clients because it knows the primary of its view, although it reaches no other replica.',
-    caughtBy: { test: { file: 'node-sim/lone-restart.test.ts', title: 'a lone member of pbft' } },
+    caughtBy: {
+      test: { file: 'self-test/nodes/lone-restart.test.ts', title: 'a lone member of pbft' },
+    },
   },
   'port-opens-to-any-settings': {
     file: 'rpc/clients.ts',
@@ -331,6 +337,8 @@ export const BUGS: Bugs = {
     find: '  storage.commitFile.begin()\n',
     replace: '',
     why: 'A node that restarts twice without a leader finds no mark of its last start, and serves no stale reads.',
-    caughtBy: { test: { file: 'node-sim/lone-restart.test.ts', title: 'a lone member of raft' } },
+    caughtBy: {
+      test: { file: 'self-test/nodes/lone-restart.test.ts', title: 'a lone member of raft' },
+    },
   },
 }

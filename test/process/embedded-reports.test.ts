@@ -3,6 +3,7 @@
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { SILENT } from '../../src/base/log.js'
+import { Delays } from '../../src/diagnostics/delays.js'
 import type { ApplyContext, EmbeddedNode } from '../../src/index.js'
 import { KvMachine } from '../../src/machine/kv/kv-machine.js'
 import { localClient } from '../../src/node/embedded/local-client.js'
@@ -10,7 +11,6 @@ import { realHost } from '../../src/node/host/host.js'
 import { MemoryWatch } from '../../src/node/host/memory.js'
 import { toConfig } from '../../src/node/node-options.js'
 import { startNode } from '../../src/node/start-node.js'
-import { Delays } from '../../src/replica/delays.js'
 import { embedded, Notes, POLL, read, write } from './support/embedded-nodes.js'
 
 const SLOW = { tags: ['slow'] }

@@ -6,7 +6,7 @@ import type { LocalCluster } from '../../src/cli/local/cluster.js'
 import { traceLines } from '../../src/cli/trace/lines.js'
 import { EtcdClient } from '../../src/client/index.js'
 import { encodePut, putRequest } from '../../src/client/kv.js'
-import type { CommandTrace } from '../../src/replica/trace/trace.js'
+import type { CommandTrace } from '../../src/diagnostics/trace/trace.js'
 import { type ClusterOptions, quorate, testCluster } from './support/cluster.js'
 
 const DELAY_MS = 300

@@ -22,7 +22,12 @@ import {
 } from '../../src/consensus/raft/index.js'
 import { checkState, checkTransition, summarizeState } from '../../src/consensus/raft/invariants.js'
 import { firstMissing } from '../../src/consensus/raft/log.js'
-import { type Batch, CoreNode, type OtherEffect, type Persist } from '../../src/sim/cores/node.js'
+import {
+  type Batch,
+  CoreNode,
+  type OtherEffect,
+  type Persist,
+} from '../../src/self-test/cores/node.js'
 import { Cluster, type Flight } from './cluster.js'
 
 export type RaftEffect = Effect<Message, WalRecord>

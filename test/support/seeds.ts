@@ -3,9 +3,9 @@
  * a seed only for what holds with all seeds.
  */
 import { expect } from 'vitest'
+import { MODES, type ModeName } from '../../src/self-test/modes.js'
 import { type RunOptions, type SeedReport, simProtocols } from '../../src/sim/index.js'
 import { runOptionsOf } from '../../src/sim/job.js'
-import { MODES, type ModeName } from '../../src/sim/modes.js'
 
 /** A situation that one seed in 25 has is missed less than once in 100 million searches. */
 const SEEDS_MAX = 500

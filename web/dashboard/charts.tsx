@@ -2,7 +2,7 @@
 import { useEffect, useRef } from 'preact/hooks'
 import uPlot from 'uplot'
 import 'uplot/dist/uPlot.min.css'
-import type { Sample } from '../../src/replica/dashboard-answers.js'
+import type { Sample } from '../../src/diagnostics/dashboard-answers.js'
 import { Panel } from '../shared/components.js'
 
 const HEIGHT_PX = 170

@@ -1,5 +1,5 @@
 /** Lists the cron jobs with their next and last runs. */
-import type { CronEntry } from '../../src/replica/dashboard-tables.js'
+import type { CronEntry } from '../../src/diagnostics/dashboard-tables.js'
 import { Badge, Panel } from '../shared/components.js'
 import { escapeSingleLine, FailureView, Time } from './table-parts.js'
 

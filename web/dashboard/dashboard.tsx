@@ -1,7 +1,7 @@
 /** The dashboard's root component: the tabs, with the cluster's health above each of them. */
 import type { ComponentChildren } from 'preact'
 import { useCallback, useEffect, useState } from 'preact/hooks'
-import type { ClusterAnswer } from '../../src/replica/dashboard-answers.js'
+import type { ClusterAnswer } from '../../src/diagnostics/dashboard-answers.js'
 import icon from '../shared/icon.svg'
 import { ThemeButton } from '../shared/theme.js'
 import { mayLeave } from './actions.js'

@@ -1,5 +1,5 @@
 /** Shows evidence of equivocation: PBFT replicas that signed two conflicting messages. */
-import type { ClusterAnswer } from '../../src/replica/dashboard-answers.js'
+import type { ClusterAnswer } from '../../src/diagnostics/dashboard-answers.js'
 import { Panel } from '../shared/components.js'
 import { nameOf } from './verdict.js'
 

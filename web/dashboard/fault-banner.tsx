@@ -1,6 +1,6 @@
 /** A banner on every tab, so that nobody mistakes an injected fault for a real one. */
 import { useEffect, useState } from 'preact/hooks'
-import type { ClusterAnswer } from '../../src/replica/dashboard-answers.js'
+import type { ClusterAnswer } from '../../src/diagnostics/dashboard-answers.js'
 import { ActionButton } from './actions.js'
 import { faultyNodes, healAll } from './faults.js'
 

@@ -1,5 +1,9 @@
 /** Finds, sets and clears injected faults. */
-import type { ClusterAnswer, NodeReport, NodeStatus } from '../../src/replica/dashboard-answers.js'
+import type {
+  ClusterAnswer,
+  NodeReport,
+  NodeStatus,
+} from '../../src/diagnostics/dashboard-answers.js'
 import { messageOf, post } from './api.js'
 import { refreshViews } from './use-polled.js'
 

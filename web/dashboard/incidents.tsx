@@ -1,8 +1,8 @@
 /** Lists the incidents that the nodes have recorded. Each opens in the playground. */
 import { useState } from 'preact/hooks'
 import { concat, fromHex } from '../../src/base/bytes.js'
+import type { ClusterAnswer } from '../../src/diagnostics/dashboard-answers.js'
 import type { ListIncidentsResponse } from '../../src/gen/quorate/v1/incidents.js'
-import type { ClusterAnswer } from '../../src/replica/dashboard-answers.js'
 import { Panel } from '../shared/components.js'
 import { HANDOVER, type Handover } from '../shared/handover.js'
 import { post } from './api.js'

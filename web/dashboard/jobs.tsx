@@ -5,7 +5,7 @@ import type {
   JobState,
   JobsAnswer,
   QueueEntry,
-} from '../../src/replica/dashboard-tables.js'
+} from '../../src/diagnostics/dashboard-tables.js'
 import { Panel } from '../shared/components.js'
 import { ActionButton, Notice } from './actions.js'
 import { indentJson } from './bytes.js'

@@ -1,6 +1,6 @@
 /** Shows the keys as a tree of folders, one page at a time. */
 import { useState } from 'preact/hooks'
-import type { KeysAnswer } from '../../src/replica/dashboard-answers.js'
+import type { KeysAnswer } from '../../src/diagnostics/dashboard-answers.js'
 import { ApiError, post } from './api.js'
 import { formatBytes, formatSize, fromBase64 } from './bytes.js'
 import { usePolledRead } from './use-polled.js'

@@ -1,6 +1,6 @@
 /** Shows one key: its value, its history, and an editor that detects concurrent changes. */
 import { useEffect, useRef, useState } from 'preact/hooks'
-import type { Change } from '../../src/replica/dashboard-answers.js'
+import type { Change } from '../../src/diagnostics/dashboard-answers.js'
 import { Badge, Panel } from '../shared/components.js'
 import { Notice } from './actions.js'
 import {

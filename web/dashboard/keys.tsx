@@ -1,6 +1,6 @@
 /** The Keys tab: the tree of keys, the selected key, and live changes. */
 import { useState } from 'preact/hooks'
-import type { Change, ChangesAnswer } from '../../src/replica/dashboard-answers.js'
+import type { Change, ChangesAnswer } from '../../src/diagnostics/dashboard-answers.js'
 import { Panel } from '../shared/components.js'
 import { mayLeave } from './actions.js'
 import { post } from './api.js'

@@ -1,5 +1,5 @@
 /** The tab that shows lock holders, election winners and the remaining time of each lease. */
-import type { LeasesAnswer } from '../../src/replica/dashboard-answers.js'
+import type { LeasesAnswer } from '../../src/diagnostics/dashboard-answers.js'
 import { Panel } from '../shared/components.js'
 import { formatBytes, fromBase64 } from './bytes.js'
 import { formatDuration } from './table-parts.js'

@@ -4,7 +4,7 @@ import {
   type ClusterAnswer,
   FAULT_TTL_MS,
   type NodeReport,
-} from '../../src/replica/dashboard-answers.js'
+} from '../../src/diagnostics/dashboard-answers.js'
 import { Panel } from '../shared/components.js'
 import { ActionButton, Notice } from './actions.js'
 import { type Fault, SLOW_MS, setFaults } from './faults.js'

@@ -1,6 +1,6 @@
 /** The table of nodes, with each one's role, lag, version and certificate. */
 import { useState } from 'preact/hooks'
-import type { ClusterAnswer, NodeReport } from '../../src/replica/dashboard-answers.js'
+import type { ClusterAnswer, NodeReport } from '../../src/diagnostics/dashboard-answers.js'
 import { Badge, Panel } from '../shared/components.js'
 import { ActionButton, Notice } from './actions.js'
 import { post } from './api.js'

@@ -1,6 +1,6 @@
 /** A dialog that shows one row, with an editor that detects concurrent changes. */
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
-import type { RowAnswer, RowsAnswer, SavedAnswer } from '../../src/replica/dashboard-tables.js'
+import type { RowAnswer, RowsAnswer, SavedAnswer } from '../../src/diagnostics/dashboard-tables.js'
 import { mayLeave } from './actions.js'
 import { post } from './api.js'
 import { encode } from './bytes.js'

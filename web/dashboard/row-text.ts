@@ -2,7 +2,7 @@
  * A row as the editor shows it: JSON in which a date is written `Date("2030-01-01T00:00:00Z")`. The
  * type is part of the text, so it moves with its value.
  */
-import type { RowAnswer, Steps } from '../../src/replica/dashboard-tables.js'
+import type { RowAnswer, Steps } from '../../src/diagnostics/dashboard-tables.js'
 import { indentJson } from './bytes.js'
 
 /** The fields of the editor. An empty `expires` means never. */

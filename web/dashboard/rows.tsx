@@ -1,6 +1,6 @@
 /** The rows of a table as a live grid, with a search by key or index. */
 import { useState } from 'preact/hooks'
-import type { Cell, RowsAnswer, TableEntry } from '../../src/replica/dashboard-tables.js'
+import type { Cell, RowsAnswer, TableEntry } from '../../src/diagnostics/dashboard-tables.js'
 import { Panel } from '../shared/components.js'
 import { Notice } from './actions.js'
 import { RowDialog, type RowDialogTarget } from './row-dialog.js'

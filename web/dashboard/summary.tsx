@@ -1,6 +1,6 @@
 /** The page's top line with the health of the cluster and its queues, and the list of problems. */
 import type { ComponentChildren } from 'preact'
-import type { TablesNotice } from '../../src/replica/dashboard-tables.js'
+import type { TablesNotice } from '../../src/diagnostics/dashboard-tables.js'
 import { Badge, Panel } from '../shared/components.js'
 import { CRONS, formatCount, formatDuration, linkTo } from './table-parts.js'
 import type { ClusterHealth, Problem } from './verdict.js'

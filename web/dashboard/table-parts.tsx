@@ -1,5 +1,5 @@
 /** Shared helpers of the Tables tab: links, escaping, times, failures and paging. */
-import type { Failure } from '../../src/replica/dashboard-tables.js'
+import type { Failure } from '../../src/diagnostics/dashboard-tables.js'
 import { escapeInvisible } from './bytes.js'
 
 /** Stands for the list of cron jobs in links. No table can have this name. */

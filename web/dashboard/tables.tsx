@@ -1,8 +1,8 @@
 /** The Tables tab: a prefix's tables, queues and cron jobs, and the one that the URL selects. */
 import type { ComponentChildren } from 'preact'
 import { useRef } from 'preact/hooks'
-import type { ClusterAnswer } from '../../src/replica/dashboard-answers.js'
-import type { TablesAnswer } from '../../src/replica/dashboard-tables.js'
+import type { ClusterAnswer } from '../../src/diagnostics/dashboard-answers.js'
+import type { TablesAnswer } from '../../src/diagnostics/dashboard-tables.js'
 import { Badge, Panel } from '../shared/components.js'
 import { Crons } from './crons.js'
 import { Jobs } from './jobs.js'

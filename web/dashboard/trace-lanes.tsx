@@ -5,8 +5,8 @@ import {
   type Delivery,
   type RequestTrace,
   type Step,
-} from '../../src/replica/trace/trace.js'
-import { deliveryText, milliseconds, nameOfMessage } from '../../src/replica/trace/words.js'
+} from '../../src/diagnostics/trace/trace.js'
+import { deliveryText, milliseconds, nameOfMessage } from '../../src/diagnostics/trace/words.js'
 
 /** All lengths are in px. */
 const WIDTH = 1_120

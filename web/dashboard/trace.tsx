@@ -1,8 +1,8 @@
 /** The Trace tab: writes a key, and shows the path of that write through the nodes. */
 import { useState } from 'preact/hooks'
-import type { ClusterAnswer } from '../../src/replica/dashboard-answers.js'
-import type { CommandTrace, RequestTrace, Step } from '../../src/replica/trace/trace.js'
-import { milliseconds, sectionsOf } from '../../src/replica/trace/words.js'
+import type { ClusterAnswer } from '../../src/diagnostics/dashboard-answers.js'
+import type { CommandTrace, RequestTrace, Step } from '../../src/diagnostics/trace/trace.js'
+import { milliseconds, sectionsOf } from '../../src/diagnostics/trace/words.js'
 import { Badge, Panel } from '../shared/components.js'
 import { ActionButton } from './actions.js'
 import { post } from './api.js'

@@ -1,6 +1,6 @@
 /** Polls the node for the cluster's state once per second while the page is visible. */
 import { useRef } from 'preact/hooks'
-import type { ClusterAnswer, Sample } from '../../src/replica/dashboard-answers.js'
+import type { ClusterAnswer, Sample } from '../../src/diagnostics/dashboard-answers.js'
 import { ApiError, post } from './api.js'
 import { usePolledRead } from './use-polled.js'
 

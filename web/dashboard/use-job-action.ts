@@ -5,7 +5,7 @@ import type {
   JobState,
   JobsChangedAnswer,
   NamedJob,
-} from '../../src/replica/dashboard-tables.js'
+} from '../../src/diagnostics/dashboard-tables.js'
 import type { Tone } from '../shared/components.js'
 import { isOutcomeUnknown, messageOf, post } from './api.js'
 import { formatCount } from './table-parts.js'

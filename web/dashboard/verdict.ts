@@ -1,6 +1,10 @@
 /** Derives the cluster's health from the nodes' reports: participants, quorum and problems. */
 import { quorum } from '../../src/consensus/pbft/quorum.js'
-import type { ClusterAnswer, NodeReport, NodeStatus } from '../../src/replica/dashboard-answers.js'
+import type {
+  ClusterAnswer,
+  NodeReport,
+  NodeStatus,
+} from '../../src/diagnostics/dashboard-answers.js'
 import {
   combineAlike,
   isProblemKind,
@@ -8,7 +12,7 @@ import {
   PROBLEM_KINDS,
   problemsIn,
   type SharedProblem,
-} from '../../src/replica/problems.js'
+} from '../../src/diagnostics/problems.js'
 
 /** A report that is older than this is ignored. */
 export const STALE_MS = 2_000

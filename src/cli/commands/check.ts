@@ -32,7 +32,7 @@ import {
   type Value,
 } from '../../check/index.js'
 import { counterexampleRows, counterexampleWords } from '../../check/report.js'
-import { decodeText } from '../../crypto/text-file.js'
+import { decodeText } from '../../os/text-file.js'
 import { EXIT, usageError } from '../errors.js'
 import { printTable } from '../format/table.js'
 import { note, print, printJson } from '../output.js'

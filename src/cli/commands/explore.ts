@@ -7,10 +7,10 @@ import {
   type ExploreOptions,
   explorePbft,
   exploreRaft,
-} from '../../sim/explore/explore.js'
-import { PBFT_WORLDS } from '../../sim/explore/pbft/list.js'
-import { RAFT_WORLDS } from '../../sim/explore/raft-worlds.js'
-import type { Counterexample, SearchProgress } from '../../sim/explore/search.js'
+} from '../../self-test/explore/explore.js'
+import { PBFT_WORLDS } from '../../self-test/explore/pbft/list.js'
+import { RAFT_WORLDS } from '../../self-test/explore/raft-worlds.js'
+import type { Counterexample, SearchProgress } from '../../self-test/explore/search.js'
 import { MAIN } from '../entry.js'
 import { EXIT, usageError } from '../errors.js'
 import { note, print, printJson } from '../output.js'

@@ -9,10 +9,10 @@ import type { GatewayConfig } from '../../node/gateway/config.js'
 import { checkExposure } from '../../node/rules/ports.js'
 import { checkKey, clusterOf, type KeyFlag, signerOf } from '../cluster-keys.js'
 import { complain, usageError } from '../errors.js'
-import { openLog } from '../log/open-log.js'
 import { parseUrl } from '../parse/urls.js'
 import { installStopHandlers } from '../process.js'
-import { missingFlags, tlsOf } from '../serve-tls.js'
+import { openLog } from '../serve/log/open-log.js'
+import { missingFlags, tlsOf } from '../serve/tls.js'
 
 /** Bounds of `--watch-interval`. Each poll for changes goes through consensus like a command. */
 const WATCH_MS_MIN = 10

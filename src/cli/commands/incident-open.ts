@@ -2,15 +2,15 @@
 import { readdir, readFile, stat } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { systemCode } from '../../base/error-code.js'
-import { EXTENSION } from '../../replica/incident/format.js'
+import { EXTENSION } from '../../diagnostics/incident/format.js'
 import {
   describeReplay,
   type Incident,
   type IncidentFile,
   openIncident,
   UnreadableError,
-} from '../../replica/incident/incident.js'
-import { timeOfDay } from '../../replica/incident/words.js'
+} from '../../diagnostics/incident/incident.js'
+import { timeOfDay } from '../../diagnostics/incident/words.js'
 import { CliError, EXIT, lineOf, usageError } from '../errors.js'
 import { escapeControls } from '../format/visible.js'
 import { print } from '../output.js'

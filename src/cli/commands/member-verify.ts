@@ -2,7 +2,7 @@
 import { toHex } from '../../base/bytes.js'
 import { type ClusterKeys, parseClusterFile, withKeyChange } from '../../crypto/cluster-file.js'
 import { successionProblem } from '../../crypto/key-change-file.js'
-import { readTextFile } from '../../crypto/text-file.js'
+import { readTextFile } from '../../os/text-file.js'
 import { clusterOf, withUsageErrors } from '../cluster-keys.js'
 import { CliError, EXIT, usageError } from '../errors.js'
 import { escapeControls } from '../format/visible.js'

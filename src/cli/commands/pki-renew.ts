@@ -14,9 +14,9 @@ import {
   renew,
   renewAuthority,
 } from '../../crypto/certificates.js'
-import { readPrivateFile } from '../../crypto/private-file.js'
-import { pemOrDer } from '../../crypto/text-file.js'
 import { replaceFileSync } from '../../node/host/small-file.js'
+import { readPrivateFile } from '../../os/private-file.js'
+import { pemOrDer } from '../../os/text-file.js'
 import { plainSerial } from '../../rpc/tls/pem.js'
 import { withUsageErrors } from '../cluster-keys.js'
 import { usageError } from '../errors.js'

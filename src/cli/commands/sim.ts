@@ -28,7 +28,7 @@ import {
   VOTES_MARKS,
   WHOLE_ARCHIVE_MARKS,
   WRITERS_MARKS,
-} from '../../node-sim/marks.js'
+} from '../../self-test/nodes/marks.js'
 import {
   ADVERSARY,
   ARCHIVE,
@@ -45,7 +45,7 @@ import {
   SECOND_WRITER,
   SHARED_WATCHES,
   STARVATION,
-} from '../../node-sim/plan.js'
+} from '../../self-test/nodes/plan.js'
 import type { Recorded } from '../../sim/checkers/history.js'
 import type { SeedReport } from '../../sim/index.js'
 import type { Job, SimMachineName } from '../../sim/job.js'

@@ -24,9 +24,9 @@ import { dataRefused } from '../../replica/errors.js'
 import { complain, usageError } from '../errors.js'
 import { print } from '../output.js'
 import { parseInitialCluster } from '../parse/urls.js'
-import { warnIfNotServed } from '../serve-directory.js'
-import { settingOf, valuesOf } from '../serve-values.js'
-import { gatherSettings } from '../serve-written.js'
+import { warnIfNotServed } from '../serve/directory.js'
+import { settingOf, valuesOf } from '../serve/values.js'
+import { gatherSettings } from '../serve/written.js'
 
 interface TakeOverFlags {
   readonly walDir?: string

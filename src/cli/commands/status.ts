@@ -1,6 +1,6 @@
 /** `status`: shows the cluster's problems and the state of each node. */
 import type { Client } from '../../client/client.js'
-import { isAdvisory } from '../../replica/problems.js'
+import { isAdvisory } from '../../diagnostics/problems.js'
 import {
   fetchStatuses,
   noResponseError,

@@ -2,8 +2,8 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { join } from 'node:path'
 import { MAIN } from '../entry.js'
-import { RotatingFile } from '../log/rotating-file.js'
-import type { Rotation } from '../log/settings.js'
+import { RotatingFile } from '../serve/log/rotating-file.js'
+import type { Rotation } from '../serve/log/settings.js'
 import { CLUSTER_FILE, type Cluster, type DevNode, endpointOf, HOST } from './folder.js'
 import { keyFileOf, nodeClientOf, secretFileOf } from './keys.js'
 

@@ -1,7 +1,6 @@
 /** Collects and prints the problems at the top of `status`. */
 import colors from 'picocolors'
 import { voteResult } from '../../consensus/quorum.js'
-import type { Problem } from '../../gen/quorate/v1/quorate.js'
 import {
   combineAlike,
   mergeProblems,
@@ -9,7 +8,8 @@ import {
   problemsIn,
   type SharedProblem,
   STATES_DIFFER,
-} from '../../replica/problems.js'
+} from '../../diagnostics/problems.js'
+import type { Problem } from '../../gen/quorate/v1/quorate.js'
 import {
   type EndpointStatus,
   leaderOf,

@@ -2,9 +2,9 @@
 
 import { bytesText } from '../../base/bytes-text.js'
 import { EVERY_PEER } from '../../consensus/fault-injection/link.js'
+import type { SharedProblem } from '../../diagnostics/problems.js'
 import type { TargetFaults } from '../../gen/quorate/v1/faults.js'
 import { machineDisplayName } from '../../machine/identity.js'
-import type { SharedProblem } from '../../replica/problems.js'
 import {
   type EndpointStatus,
   leaderOf,

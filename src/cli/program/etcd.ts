@@ -1,6 +1,6 @@
 /** The commands that mirror etcdctl's and use etcd's API, so they also work against etcd. */
 import { type Command, Option } from 'commander'
-import { SERVE_FLAGS, shownDefault } from '../serve-flags.js'
+import { SERVE_FLAGS, shownDefault } from '../serve/flags.js'
 import type { ClientFlags } from '../session.js'
 import {
   archiveOption,

@@ -2,7 +2,7 @@
 import { Command, Option } from 'commander'
 import { VERSION } from '../../base/version.js'
 import { complain, oneLine } from '../errors.js'
-import { addServeOptions } from '../serve-flags.js'
+import { addServeOptions } from '../serve/flags.js'
 import { addCluster, addIncident } from './cluster.js'
 import { addEtcd } from './etcd.js'
 import { addGateway } from './gateway.js'

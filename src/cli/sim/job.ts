@@ -30,7 +30,7 @@ export function runJob(job: Job, watch: RunObservers = {}): SeedReport {
 
 /** Imports the whole-node simulator lazily, because it loads all of a node's code. */
 export async function runWholeNodes(job: Job, watch: RunObservers = {}): Promise<SeedReport> {
-  const { runNodes } = await import('../../node-sim/run.js')
+  const { runNodes } = await import('../../self-test/nodes/run.js')
   return await runNodes({ ...job, ...watch })
 }
 

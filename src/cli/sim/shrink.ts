@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs'
 import { extname } from 'node:path'
 import { messageOf } from '../../base/error-code.js'
-import { readTextFile } from '../../crypto/text-file.js'
+import { readTextFile } from '../../os/text-file.js'
 import type { Diagram } from '../../sim/diagram/diagram.js'
 import { diagramHtml } from '../../sim/diagram/html.js'
 import { diagramMermaid } from '../../sim/diagram/mermaid.js'

@@ -3,14 +3,14 @@ import { equalBytes } from '../../base/bytes.js'
 import { messageOf } from '../../base/error-code.js'
 import { SUBMIT_COMMAND, SUBMIT_COMMANDS } from '../../client/methods.js'
 import type { NodeId, RequestId } from '../../consensus/ids.js'
+import type { Part } from '../../diagnostics/trace/assemble.js'
+import { BLANK_STEP } from '../../diagnostics/trace/filter.js'
 import type { RecordedStep } from '../../gen/quorate/v1/incidents.js'
 import type {
   SubmitCommandRequest,
   SubmitCommandsRequest,
   SubmitCommandsResponse,
 } from '../../gen/quorate/v1/quorate.js'
-import type { Part } from '../../replica/trace/assemble.js'
-import { BLANK_STEP } from '../../replica/trace/filter.js'
 import { Code, RpcError } from '../../rpc/status.js'
 import type { Channel, ClientStream } from '../../rpc/types.js'
 

@@ -1,6 +1,6 @@
 /** Formats a trace as text: a line for each step, then one for each node that is behind. */
-import type { CommandTrace, RequestTrace, Step } from '../../replica/trace/trace.js'
-import { milliseconds, sectionsOf } from '../../replica/trace/words.js'
+import type { CommandTrace, RequestTrace, Step } from '../../diagnostics/trace/trace.js'
+import { milliseconds, sectionsOf } from '../../diagnostics/trace/words.js'
 import { oneLine } from '../errors.js'
 import { escapeControls } from '../format/visible.js'
 

@@ -8,7 +8,7 @@ import { Login } from '../../client/etcd/login.js'
 import { STATUS } from '../../client/methods.js'
 import { callerOf } from '../../client/pbft/call-signer.js'
 import { asUser } from '../../client/user-channel.js'
-import type { CommandTrace } from '../../replica/trace/trace.js'
+import type { CommandTrace } from '../../diagnostics/trace/trace.js'
 import { TraceCollector, type TraceTarget } from '../../server/trace-collector.js'
 import {
   MemberNames,

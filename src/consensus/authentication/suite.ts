@@ -1,6 +1,6 @@
 /**
  * The cryptographic functions that Quorate needs, pure and synchronous. `crypto/node.ts`
- * implements them, `crypto/browser.ts` is a reference in pure JavaScript with identical results,
+ * implements them, `self-test/portable-crypto.ts` is a reference in pure JavaScript with identical results,
  * and `sim/fake-suite.ts` is for the simulator.
  */
 

@@ -2,7 +2,7 @@
  * Marks commands that may bypass the NOSPACE alarm (the feature `reserve`). `quorate/tables` must
  * write in order to free space: deleting a row puts a commit receipt, and a job must be claimed
  * before it completes. etcd ignores the mark. The member that accepts a marked
- * command bounds the space that it may take (server/etcd/space-reserve.ts).
+ * command bounds the space that it may take (node/data/space-reserve.ts).
  */
 import type { Compare, TxnRequest } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import type { Command } from './commands.js'

@@ -1,6 +1,7 @@
 /** Describes an archive's forks and gaps to the operator. */
+
+import { problem } from '../../diagnostics/problems.js'
 import type { Problem } from '../../gen/quorate/v1/quorate.js'
-import { problem } from '../../replica/problems.js'
 import { timeText } from '../host/times.js'
 import { lineageHeadsText } from './replay.js'
 import type { ArchiveWriter } from './writer.js'

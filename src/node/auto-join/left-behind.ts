@@ -6,8 +6,8 @@
  */
 
 import type { NodeId } from '../../consensus/ids.js'
+import type { Finding } from '../../diagnostics/problems.js'
 import type { InquireResponse } from '../../gen/quorate/peer/v1/peer.js'
-import type { Finding } from '../../replica/problems.js'
 import type { RaftNode } from '../protocols/raft-membership.js'
 import { InquiryClient } from './inquiry.js'
 

@@ -7,11 +7,11 @@ import { VERSION } from '../../base/version.js'
 import type { WatchStats } from '../../machine/watch/hub.js'
 import type { CallTally } from '../../rpc/call-tally.js'
 import type { OutcomeCounters } from '../../server/etcd/outcomes.js'
-import { registerCallMetrics } from '../../server/http/metrics/network.js'
-import { processMetrics } from '../../server/http/metrics/process.js'
-import { MetricRegistrar } from '../../server/http/metrics/register.js'
-import { registerBuildInfo, registerOutcomeMetrics } from '../../server/http/metrics/server.js'
-import { registerWatchMetrics } from '../../server/http/metrics/store.js'
+import { registerCallMetrics } from '../status/metrics/network.js'
+import { processMetrics } from '../status/metrics/process.js'
+import { MetricRegistrar } from '../status/metrics/register.js'
+import { registerBuildInfo, registerOutcomeMetrics } from '../status/metrics/server.js'
+import { registerWatchMetrics } from '../status/metrics/store.js'
 
 export interface GatewayMetricSources {
   readonly memberId: string

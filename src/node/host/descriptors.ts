@@ -5,7 +5,7 @@
 import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import type { Log } from '../../base/log.js'
-import type { Metrics, PortName } from '../../server/http/metrics/metrics.js'
+import type { Metrics, PortName } from '../status/metrics/metrics.js'
 
 /** Descriptors reserved for files and all other uses, such as probes of a full port. */
 const FILES = 128

@@ -3,7 +3,7 @@ import { readdirSync, type StatsFs } from 'node:fs'
 import { readdir, readFile, stat, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { OwnSharingInfo } from '../../client/holder.js'
-import { decodeStored } from '../../crypto/text-file.js'
+import { decodeStored } from '../../os/text-file.js'
 import type { FileSystem } from '../../wal/file-system.js'
 import { logFileSystem, nodeFileSystem } from './file-system.js'
 import {

@@ -18,7 +18,7 @@ import {
   writeSync,
 } from 'node:fs'
 import { present } from '../../base/assert.js'
-import { explainSyncError, SYNCS_DIRECTORIES } from '../../crypto/mount.js'
+import { explainSyncError, SYNCS_DIRECTORIES } from '../../os/mount.js'
 import type { Done, File, FileError, FileSystem } from '../../wal/file-system.js'
 import { renameWithRetry, unlinkWithRetry } from './file-names.js'
 import { readUncached } from './uncached-reads.js'

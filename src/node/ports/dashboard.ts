@@ -1,6 +1,6 @@
 /** Creates the dashboard of a node with its access rules. */
 
-import { warningOf } from '../../replica/problems.js'
+import { warningOf } from '../../diagnostics/problems.js'
 import { connect } from '../../rpc/channel.js'
 import type { Route } from '../../rpc/types.js'
 import { admitHttp } from '../../server/admission.js'

@@ -9,7 +9,7 @@ import { Code } from '../../rpc/status.js'
 import type { Route } from '../../rpc/types.js'
 import type { WorkQueue } from '../../rpc/work-queue.js'
 import type { Dashboard } from '../../server/dashboard/dashboard.js'
-import { createPages, type HealthPageParts } from '../../server/http/pages.js'
+import { createPages, type HealthPageParts } from '../../server/http-pages.js'
 import type { NodeConfig } from '../config.js'
 import { memoryMax } from '../host/memory.js'
 

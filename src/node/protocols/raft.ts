@@ -10,8 +10,8 @@ import {
   type Raft,
   type WalRecord,
 } from '../../consensus/raft/index.js'
-import { recordableRaft } from '../../replica/incident/raft.js'
-import { traceableRaft } from '../../replica/trace/raft.js'
+import { recordableRaft } from '../../diagnostics/incident/raft.js'
+import { traceableRaft } from '../../diagnostics/trace/raft.js'
 import type { NodeConfig } from '../config.js'
 import { logBytesPerSnapshot, memoryMax } from '../host/memory.js'
 import { ByzantineSwitches } from './byzantine.js'

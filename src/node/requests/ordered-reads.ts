@@ -14,8 +14,8 @@ import type { Clock } from '../../replica/surroundings.js'
 import type { Reservation } from '../../rpc/types.js'
 import { type Job, type Requester, THIS_NODE, type WorkQueue } from '../../rpc/work-queue.js'
 import type { Sender } from '../../server/served-node.js'
-import type { SignedReplies } from '../../server/signed-replies.js'
 import type { Reads } from './reads.js'
+import type { SignedReplies } from './signed-replies.js'
 
 /** Maximum number of unfinished reads, each of which pins a revision. */
 const UNFINISHED_MAX = 8_192

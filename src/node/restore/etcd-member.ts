@@ -3,7 +3,6 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { messageOf } from '../../base/error-code.js'
-import { requireInstalled } from '../../crypto/package-files.js'
 import { BackupError, BoltReader } from '../../machine/backup/bolt-reader.js'
 import {
   appliedIndexOf,
@@ -15,6 +14,7 @@ import { type EtcdLog, readEtcdLog, type WalFiles } from '../../machine/backup/e
 import { type ImportOptions, importStore } from '../../machine/backup/import.js'
 import type { Alarm } from '../../machine/kv/alarms.js'
 import type { Store } from '../../machine/kv/store.js'
+import { requireInstalled } from '../../os/package-files.js'
 import { dataRefused, NodeError } from '../../replica/errors.js'
 import { DEFAULT_USERS } from '../config.js'
 import { isLocked } from '../host/file-lock.js'

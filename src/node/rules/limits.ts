@@ -1,6 +1,5 @@
 /** Validates a node's timing and size limits, and fills in their defaults. */
 import { inspect } from 'node:util'
-import type { Retention } from '../../server/etcd/auto-compaction.js'
 import {
   DEFAULT_LIMITS,
   DEFAULT_SLOW,
@@ -11,6 +10,7 @@ import {
   type Timing,
   tickOf,
 } from '../config.js'
+import type { Retention } from '../data/auto-compaction.js'
 import {
   invalidSetting,
   type RawSettings,

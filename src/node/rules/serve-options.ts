@@ -1,4 +1,4 @@
-// Written by `npm run gen` from src/cli/settings.ts. DO NOT EDIT.
+// Written by `npm run gen` from src/cli/serve/settings.ts. DO NOT EDIT.
 import type { ServeOption } from './option-check.js'
 
 // biome-ignore format: a row for each setting

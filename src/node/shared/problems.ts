@@ -1,7 +1,7 @@
 /** The problems of a directory's node, for `db.metrics()` in each of its processes. */
 import type { DirectoryConnection } from '../../client/directory.js'
 import { STATUS } from '../../client/methods.js'
-import { PROBLEM_KINDS, problemsIn } from '../../replica/problems.js'
+import { PROBLEM_KINDS, problemsIn } from '../../diagnostics/problems.js'
 
 /** Formats problems as the `quorate_problem` series, exactly as in the node's own metrics. */
 export function problemsText(problems: readonly { readonly kind: string }[]): string {

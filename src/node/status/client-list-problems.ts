@@ -1,9 +1,9 @@
 /** Reports PBFT replicas whose client keys differ from their peers' or their cluster file's. */
 import { equalBytes } from '../../base/bytes.js'
 import { faultsMax } from '../../consensus/pbft/quorum.js'
+import { problem } from '../../diagnostics/problems.js'
 import type { ClientListSummary } from '../../gen/quorate/peer/v1/peer.js'
 import type { Problem } from '../../gen/quorate/v1/quorate.js'
-import { problem } from '../../replica/problems.js'
 import type { Node } from '../node.js'
 
 export function clientListProblems({ protocol, members, communicator, name }: Node): Problem[] {

@@ -1,8 +1,8 @@
 /** Reports wrong clocks of PBFT replicas, from the times in their responses to probes. */
 import { faultsMax } from '../../consensus/pbft/quorum.js'
 import { CLOCKS_APART_MS_MAX, EARLY_MS_MAX } from '../../consensus/time-bounds.js'
+import { problem } from '../../diagnostics/problems.js'
 import type { Problem } from '../../gen/quorate/v1/quorate.js'
-import { problem } from '../../replica/problems.js'
 import type { ClockOffset } from '../../rpc/communicator/types.js'
 import type { Node } from '../node.js'
 

@@ -12,14 +12,14 @@ import {
 import { mkdir, open, readdir, rm, stat, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
 import { systemCode } from '../../base/error-code.js'
-import type { StoredIncident } from '../../gen/quorate/v1/incidents.js'
 import {
   EXTENSION,
   encodeFrame,
   type Frame,
   type Reason,
   sizeOfFrames,
-} from '../../replica/incident/format.js'
+} from '../../diagnostics/incident/format.js'
+import type { StoredIncident } from '../../gen/quorate/v1/incidents.js'
 import { INCIDENTS_FOLDER } from '../directory/files.js'
 import { availableBytes } from '../host/disk.js'
 import { rename, unlinkIfExists } from '../host/file-names.js'

@@ -1,6 +1,7 @@
 /** Reports a PBFT replica that has started a view change that the others have not joined. */
+
+import { problem } from '../../diagnostics/problems.js'
 import type { Problem } from '../../gen/quorate/v1/quorate.js'
-import { problem } from '../../replica/problems.js'
 import type { Node } from '../node.js'
 
 /** The election timeouts to wait before reporting, as a replica may enter a view slightly late. */

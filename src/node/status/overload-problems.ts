@@ -1,6 +1,7 @@
 /** Reports costly requests that arrive faster than the node can serve them. */
+
+import { problem } from '../../diagnostics/problems.js'
 import type { Problem } from '../../gen/quorate/v1/quorate.js'
-import { problem } from '../../replica/problems.js'
 import type { Node } from '../node.js'
 
 /**

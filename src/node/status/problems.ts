@@ -2,7 +2,7 @@
  * A node's problems: the single source of its warnings, of `quorate_problem`, and of what `status`
  * and the dashboard report. Most are recomputed each time, so none outlasts its cause.
  */
-import type { Problem } from '../../gen/quorate/v1/quorate.js'
+
 import {
   bySeverity,
   type Finding,
@@ -10,7 +10,8 @@ import {
   type ProblemKind,
   problem,
   warningOf,
-} from '../../replica/problems.js'
+} from '../../diagnostics/problems.js'
+import type { Problem } from '../../gen/quorate/v1/quorate.js'
 import type { Node } from '../node.js'
 import { clientListProblems } from './client-list-problems.js'
 import { clockProblems } from './clock-problems.js'

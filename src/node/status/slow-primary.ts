@@ -2,8 +2,8 @@
 import { keepNewest } from '../../base/oldest.js'
 import type { Request } from '../../consensus/contract.js'
 import { clientOf } from '../../consensus/pbft/requests/quota.js'
+import { problem } from '../../diagnostics/problems.js'
 import type { Problem } from '../../gen/quorate/v1/quorate.js'
-import { problem } from '../../replica/problems.js'
 import type { Node } from '../node.js'
 
 /**

@@ -2,14 +2,14 @@
 import { randomUUID } from 'node:crypto'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { NodeId } from '../../consensus/ids.js'
+import { StepFilter } from '../../diagnostics/trace/filter.js'
+import { StepRecorder, type Traceable } from '../../diagnostics/trace/step-recorder.js'
+import { FILTER_NUMBERS_MAX, STEPS_MAX } from '../../diagnostics/trace/trace.js'
 import type {
   ReadTraceRequest,
   ReadTraceResponse,
   StartTraceResponse,
 } from '../../gen/quorate/v1/incidents.js'
-import { StepFilter } from '../../replica/trace/filter.js'
-import { StepRecorder, type Traceable } from '../../replica/trace/step-recorder.js'
-import { FILTER_NUMBERS_MAX, STEPS_MAX } from '../../replica/trace/trace.js'
 import { incidents } from '../../rpc/services.js'
 import { Code, RpcError } from '../../rpc/status.js'
 import { type Route, unary } from '../../rpc/types.js'

@@ -6,7 +6,7 @@
 import { assert, unreachable } from '../../base/assert.js'
 import type { Effect, Entry, Gate, Input, Outcome, SnapshotMeta } from '../../consensus/contract.js'
 import type { Index, NodeId, ReadId, RequestId } from '../../consensus/ids.js'
-import type { StepRecorder } from '../trace/step-recorder.js'
+import type { StepRecorder } from '../../diagnostics/trace/step-recorder.js'
 import type { DeliveryTracker } from './deliveries.js'
 import type { GroupCommit } from './group-commit.js'
 import type { PendingRequests } from './pending.js'

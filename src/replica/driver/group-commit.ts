@@ -10,7 +10,7 @@ import { addUsage, NO_USAGE, removeUsage, type Usage } from '../../base/fair-quo
 import { Writer } from '../../base/varint.js'
 import type { Effect } from '../../consensus/contract.js'
 import type { Index, NodeId } from '../../consensus/ids.js'
-import type { StepRecorder } from '../trace/step-recorder.js'
+import type { StepRecorder } from '../../diagnostics/trace/step-recorder.js'
 import type { Limits } from './limits.js'
 import type { CommunicatorPort } from './ports.js'
 import type { DriverSetup } from './setup.js'

@@ -6,7 +6,7 @@
 
 import type { LinkClock } from '../../consensus/fault-injection/link.js'
 import type { NodeId } from '../../consensus/ids.js'
-import type { DropReason } from '../../replica/trace/trace.js'
+import type { DropReason } from '../../diagnostics/trace/trace.js'
 import { FRAME_MESSAGES_MAX } from '../frame-codec.js'
 import type { Counters } from './counters.js'
 import type { LinkFaults } from './link-faults.js'

@@ -3,7 +3,7 @@
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { messageOf, systemCode } from '../../base/error-code.js'
-import { pemOrDer } from '../../crypto/text-file.js'
+import { pemOrDer } from '../../os/text-file.js'
 
 /** A TLS file is missing, malformed, or does not match the others. The message names the file. */
 export class TlsError extends Error {

@@ -1,6 +1,7 @@
 /** Lists a bounded number of the newest changes under a key prefix. */
+
+import type { Change, ChangesAnswer } from '../../diagnostics/dashboard-answers.js'
 import type { Version } from '../../machine/kv/version.js'
-import type { Change, ChangesAnswer } from '../../replica/dashboard-answers.js'
 import { base64 } from './key-list.js'
 
 const CHANGES_MAX = 50

@@ -8,7 +8,7 @@ import type {
   JobState,
   JobsChangedAnswer,
   NamedJob,
-} from '../../replica/dashboard-tables.js'
+} from '../../diagnostics/dashboard-tables.js'
 import type { CallOptions } from '../../tables/api/api.js'
 import { inBatches } from '../../tables/engine/batches.js'
 import type { Transaction } from '../../tables/engine/transaction.js'

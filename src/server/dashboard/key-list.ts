@@ -2,8 +2,9 @@
  * Lists keys as folders. A folder is a key prefix up to the next `/`. A folder's keys are skipped
  * instead of read, so that a store with millions of keys can be browsed.
  */
+
+import type { KeyEntry, KeysAnswer } from '../../diagnostics/dashboard-answers.js'
 import type { Version } from '../../machine/kv/version.js'
-import type { KeyEntry, KeysAnswer } from '../../replica/dashboard-answers.js'
 
 export interface BrowsableKeys {
   readonly revision: number

@@ -3,9 +3,9 @@
  * and the oldest key holds the lock or leads.
  */
 
+import type { LeaseEntry, LeasesAnswer, LockHolder } from '../../diagnostics/dashboard-answers.js'
 import type { Leases } from '../../machine/kv/leases.js'
 import type { KeyRange } from '../../machine/kv/store.js'
-import type { LeaseEntry, LeasesAnswer, LockHolder } from '../../replica/dashboard-answers.js'
 import { type BrowsableKeys, base64 } from './key-list.js'
 
 const LEASES_MAX = 200

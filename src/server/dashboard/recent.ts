@@ -1,5 +1,5 @@
 /** Records the recent activity of this node for the dashboard's charts. */
-import type { Sample } from '../../replica/dashboard-answers.js'
+import type { Sample } from '../../diagnostics/dashboard-answers.js'
 
 /** The interval between samples. SAMPLES_MAX of them cover ten minutes. */
 const SAMPLE_MS = 2_000

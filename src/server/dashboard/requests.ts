@@ -2,17 +2,18 @@
  * The dashboard's data requests to its node, in addition to etcd's JSON gateway. Each runs with its
  * caller's permissions.
  */
-import type { TargetFaults } from '../../gen/quorate/v1/faults.js'
-import { AUTH_ERRORS } from '../../machine/auth/errors.js'
-import type { KeyRange } from '../../machine/kv/store.js'
+
 import {
   type ClusterAnswer,
   FAULT_TTL_MS,
   type NodeReport,
   type NodeStatus,
   type Sample,
-} from '../../replica/dashboard-answers.js'
-import type { TablesNotice } from '../../replica/dashboard-tables.js'
+} from '../../diagnostics/dashboard-answers.js'
+import type { TablesNotice } from '../../diagnostics/dashboard-tables.js'
+import type { TargetFaults } from '../../gen/quorate/v1/faults.js'
+import { AUTH_ERRORS } from '../../machine/auth/errors.js'
+import type { KeyRange } from '../../machine/kv/store.js'
 import { etcdKv } from '../../rpc/etcd-services.js'
 import { faultInjection, incidents, quorate } from '../../rpc/services.js'
 import { Code, RpcError } from '../../rpc/status.js'

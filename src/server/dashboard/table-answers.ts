@@ -8,7 +8,7 @@ import type {
   RowAnswer,
   RowsAnswer,
   SavedAnswer,
-} from '../../replica/dashboard-tables.js'
+} from '../../diagnostics/dashboard-tables.js'
 import { Code, RpcError } from '../../rpc/status.js'
 import type { ReadOptions } from '../../tables/api/api.js'
 import { TablesError, type TablesErrorKind } from '../../tables/api/errors.js'

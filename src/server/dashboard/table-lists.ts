@@ -1,5 +1,10 @@
 /** Converts the table inspector's results into responses of bounded size for the page. */
-import type { Cell, JobEntry, RowsAnswer, TablesAnswer } from '../../replica/dashboard-tables.js'
+import type {
+  Cell,
+  JobEntry,
+  RowsAnswer,
+  TablesAnswer,
+} from '../../diagnostics/dashboard-tables.js'
 import type { ListedJob } from '../../tables/api/job-api.js'
 import { isPlainObject } from '../../tables/format/json.js'
 import type { Overview, RawRow, RowPage } from '../../tables/tools/inspector-api.js'

@@ -3,8 +3,8 @@ import { equalBytes } from '../../base/bytes.js'
 import { messageOf } from '../../base/error-code.js'
 import { putRequest } from '../../client/kv.js'
 import type { RequestId } from '../../consensus/ids.js'
+import type { CommandTrace } from '../../diagnostics/trace/trace.js'
 import { PutRequest } from '../../gen/etcd/api/etcdserverpb/rpc.js'
-import type { CommandTrace } from '../../replica/trace/trace.js'
 import { TraceCollector, type TraceTarget } from '../trace-collector.js'
 
 /** Called for each request that the node's own client sends for a command or its session. */

@@ -11,8 +11,8 @@ import type {
   SnapshotMeta,
 } from '../../consensus/contract.js'
 import type { NodeId } from '../../consensus/ids.js'
+import { lineTrace } from '../../diagnostics/core-trace.js'
 import { PartRequest, PartResponse } from '../../gen/quorate/peer/v1/peer.js'
-import { lineTrace } from '../../replica/driver/trace.js'
 import { dataRefused, NodeError } from '../../replica/errors.js'
 import { type Recovered, recover } from '../../replica/recovery.js'
 import { Replica, type ReplicaSetup } from '../../replica/replica.js'

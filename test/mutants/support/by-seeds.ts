@@ -1,6 +1,7 @@
 /** Searches for a seed in which a check of the simulator reports a planted bug. */
+
+import { MODES, type ModeName } from '../../../src/self-test/modes.js'
 import type { Job } from '../../../src/sim/job.js'
-import { MODES, type ModeName } from '../../../src/sim/modes.js'
 import type { Verdict } from './mutant.js'
 
 export type Outcome =

@@ -1,5 +1,5 @@
 /** A row of the catalogue of planted bugs. */
-import type { ModeName } from '../../../src/sim/modes.js'
+import type { ModeName } from '../../../src/self-test/modes.js'
 
 interface Edit {
   /** Text that occurs exactly once in the file. */

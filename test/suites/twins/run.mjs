@@ -3,8 +3,12 @@
 import { fork } from 'node:child_process'
 import { availableParallelism } from 'node:os'
 import { parseArgs } from 'node:util'
-import { parseScenario, printScenario, scenariosOf } from '../../../dist/sim/twins/scenario.js'
-import { play } from '../../../dist/sim/twins/world.js'
+import {
+  parseScenario,
+  printScenario,
+  scenariosOf,
+} from '../../../dist/self-test/twins/scenario.js'
+import { play } from '../../../dist/self-test/twins/world.js'
 
 const FAILURES_SHOWN = 5
 /** With two of four replicas compromised, safety must be violated: otherwise the check detects nothing. */

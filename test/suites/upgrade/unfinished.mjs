@@ -3,7 +3,7 @@
 import { deepEqual, ok } from 'node:assert/strict'
 import { EtcdClient, readPbftTrust } from '../../../dist/client/index.js'
 import { BASELINE, FEATURES, releaseOf } from '../../../dist/consensus/features.js'
-import { problemsIn } from '../../../dist/replica/problems.js'
+import { problemsIn } from '../../../dist/diagnostics/problems.js'
 import {
   command,
   openCluster,

@@ -5,7 +5,7 @@ import { FORMAT } from '../../../src/node/archive/names.js'
 import { chunksOf, collect, READ_BYTES } from '../../../src/node/archive/objects.js'
 import { findRestoreSource } from '../../../src/node/archive/sources.js'
 import type { RestoreTarget } from '../../../src/node/config.js'
-import { bucketSnapshot } from '../../../src/node-sim/archive/bucket.js'
+import { bucketSnapshot } from '../../../src/self-test/nodes/archive/bucket.js'
 import { folderWith } from '../../support/disk-steps.js'
 import { begun, restoredRevision, Written } from './written.js'
 

@@ -3,7 +3,7 @@ import { collect, type ObjectStore } from '../../../src/node/archive/objects.js'
 import { deleteLineage, forgetBranch, prune } from '../../../src/node/archive/retention.js'
 import { findRestoreSource, retryIfPruned } from '../../../src/node/archive/sources.js'
 import { listArchive, orphanedHeads, piecesOf } from '../../../src/node/archive/survey.js'
-import { bucketSnapshot } from '../../../src/node-sim/archive/bucket.js'
+import { bucketSnapshot } from '../../../src/self-test/nodes/archive/bucket.js'
 import { begun, restoredRevision, type Written } from './written.js'
 
 /** The branch `a` has the revisions 1 and 2, `b` 3 and 4, and `c` 5 and 6. Backups are at 1, 4 and 5. */

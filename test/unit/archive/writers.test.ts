@@ -10,7 +10,7 @@ import { findResumePosition, type WriterState } from '../../../src/node/archive/
 import { findRestoreSource } from '../../../src/node/archive/sources.js'
 import { listArchive } from '../../../src/node/archive/survey.js'
 import { recordRollback } from '../../../src/node/archive/undo.js'
-import { bucketSnapshot } from '../../../src/node-sim/archive/bucket.js'
+import { bucketSnapshot } from '../../../src/self-test/nodes/archive/bucket.js'
 import { folderWith } from '../../support/disk-steps.js'
 import { begun, Written } from './written.js'
 

@@ -24,8 +24,8 @@ import type { Signer, Suite } from '../../../src/consensus/authentication/suite.
 import type { Request } from '../../../src/consensus/contract.js'
 import { batchDigest, signedBytes } from '../../../src/consensus/pbft/encoding.js'
 import type { Message } from '../../../src/consensus/pbft/messages.js'
-import { browserSuite } from '../../../src/crypto/browser.js'
 import { nodeSuite } from '../../../src/crypto/node.js'
+import { browserSuite } from '../../../src/self-test/portable-crypto.js'
 import { fakeSuite } from '../../../src/sim/fake-suite.js'
 import { CLUSTER, REALM, signerOf } from '../../support/keys.js'
 

@@ -2,8 +2,8 @@
 import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
 import { parse } from 'yaml'
-import { toServeConfig } from '../../../src/cli/serve-config.js'
-import { merge, sourcesOf } from '../../../src/cli/serve-written.js'
+import { toServeConfig } from '../../../src/cli/serve/config.js'
+import { merge, sourcesOf } from '../../../src/cli/serve/written.js'
 import { allowedCallersOf } from '../../../src/node/ports/http.js'
 
 interface Service {

@@ -3,8 +3,8 @@ import type { StatusResult } from '../../../src/cli/cluster-view.js'
 import { collectProblems } from '../../../src/cli/format/problems.js'
 import { statusJson, statusTable } from '../../../src/cli/format/status.js'
 import { epochLines, suspicionLines } from '../../../src/cli/format/status-pbft.js'
+import { problem } from '../../../src/diagnostics/problems.js'
 import { PbftStatus, StatusResponse, Suspicion } from '../../../src/gen/quorate/v1/quorate.js'
-import { problem } from '../../../src/replica/problems.js'
 
 const SUSPICION = {
   ...Suspicion.decode(new Uint8Array(0)),

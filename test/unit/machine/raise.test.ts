@@ -19,7 +19,7 @@ import {
   type PendingRaise,
 } from '../../../src/machine/raise.js'
 import { raiseOf } from '../../../src/node/restore/restore.js'
-import { newJournal } from '../../../src/node-sim/archive/instance.js'
+import { newJournal } from '../../../src/self-test/nodes/archive/instance.js'
 import { speak } from './helpers.js'
 
 const NOW_MS = Date.UTC(2030, 0, 1)

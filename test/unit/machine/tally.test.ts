@@ -21,7 +21,7 @@ import { KvMachine } from '../../../src/machine/kv/kv-machine.js'
 import { MACHINE_LIMITS } from '../../../src/machine/limits.js'
 import { SessionMachine } from '../../../src/machine/machine.js'
 import type { StateMachine } from '../../../src/machine/state-machine.js'
-import { Journal } from '../../../src/node-sim/journal.js'
+import { Journal } from '../../../src/self-test/nodes/journal.js'
 import { command, put, speak } from './helpers.js'
 
 const REALM = { suite: nodeSuite, clusterId: 'c', epoch: 0 }

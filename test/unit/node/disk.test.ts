@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { availableBytes, type Disk, realDisk } from '../../../src/node/host/disk.js'
-import { MachineDisk } from '../../../src/node-sim/disk.js'
-import { Runtime } from '../../../src/node-sim/runtime.js'
+import { MachineDisk } from '../../../src/self-test/nodes/disk.js'
+import { Runtime } from '../../../src/self-test/nodes/runtime.js'
 import { World } from '../../../src/sim/world.js'
 
 async function moveAside(disk: Disk, root: string, afterwards = () => {}): Promise<void> {

@@ -1,8 +1,8 @@
 /** When the members raise the version of their state machine, after which no deploy can go back. */
 import { describe, expect, it } from 'vitest'
 import { decodeVersion } from '../../../src/consensus/machine-version.js'
+import type { Finding } from '../../../src/diagnostics/problems.js'
 import { MachineVersions } from '../../../src/node/members/machines.js'
-import type { Finding } from '../../../src/replica/problems.js'
 
 /** A cluster that runs version 1, as one member sees it once all three have version 2. */
 const DEPLOYED = {

@@ -1,8 +1,8 @@
 /** Interactive clusters: those of the simulator, which can be stopped at any moment. */
 
 import { describe, expect, it } from 'vitest'
+import { MODES } from '../../../src/self-test/modes.js'
 import { simProtocols } from '../../../src/sim/index.js'
-import { MODES } from '../../../src/sim/modes.js'
 import { messageArguments } from '../../../src/sim/play/actions.js'
 import { newPlayer, type Player } from '../../../src/sim/play/player.js'
 import { LinkError, type PlaygroundRun, parseLink, printLink } from '../../../src/sim/play/story.js'

@@ -4,8 +4,8 @@ import type {
   ClusterAnswer,
   NodeReport,
   NodeStatus,
-} from '../../../src/replica/dashboard-answers.js'
-import { problem } from '../../../src/replica/problems.js'
+} from '../../../src/diagnostics/dashboard-answers.js'
+import { problem } from '../../../src/diagnostics/problems.js'
 import { assessHealth, isCutOff } from '../../../web/dashboard/verdict.js'
 
 interface Given {

@@ -1,5 +1,5 @@
 /** Summarizes an incident: each episode's cause, leader and duration, and any missing data. */
-import { timeOfDay } from '../../../src/replica/incident/words.js'
+import { timeOfDay } from '../../../src/diagnostics/incident/words.js'
 import type { EpisodeSummary, Summary } from '../../../src/sim/play/incident/summary.js'
 import { Panel } from '../../shared/components.js'
 

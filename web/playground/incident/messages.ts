@@ -1,5 +1,5 @@
 /** The messages between the incident page and the worker that replays the recordings. */
-import type { IncidentFile } from '../../../src/replica/incident/incident.js'
+import type { IncidentFile } from '../../../src/diagnostics/incident/incident.js'
 import type { IncidentFrame } from '../../../src/sim/play/incident/player.js'
 import type { Summary } from '../../../src/sim/play/incident/summary.js'
 

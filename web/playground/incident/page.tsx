@@ -1,6 +1,6 @@
 /** The playground with recordings of a real cluster instead of a simulated one. */
 import { useEffect, useState } from 'preact/hooks'
-import type { IncidentFile } from '../../../src/replica/incident/incident.js'
+import type { IncidentFile } from '../../../src/diagnostics/incident/incident.js'
 import type { EpisodeSummary } from '../../../src/sim/play/incident/summary.js'
 import { ThemeButton } from '../../shared/theme.js'
 import { IncidentSummary } from './account.js'

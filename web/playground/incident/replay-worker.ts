@@ -1,5 +1,5 @@
 /** The web worker that replays the recordings, so that the page stays responsive. */
-import { openIncident } from '../../../src/replica/incident/incident.js'
+import { openIncident } from '../../../src/diagnostics/incident/incident.js'
 import { IncidentPlayer } from '../../../src/sim/play/incident/player.js'
 import type { WorkerCommand, WorkerReply } from './messages.js'
 

@@ -1,5 +1,5 @@
 /** Loads recordings from the command line's server, the dashboard, or files that the user picks. */
-import type { IncidentFile } from '../../../src/replica/incident/incident.js'
+import type { IncidentFile } from '../../../src/diagnostics/incident/incident.js'
 import { HANDOVER, type Handover } from '../../shared/handover.js'
 
 /** `source` comes from the URL. Resolves with no files if the user has to choose them. */

@@ -1,7 +1,7 @@
 /** The recorded cluster at the cursor: timeline, ring, events, logs and checks. */
 import { useEffect, useRef, useState } from 'preact/hooks'
-import type { Span } from '../../../src/replica/incident/spans.js'
-import { timeOfDay } from '../../../src/replica/incident/words.js'
+import type { Span } from '../../../src/diagnostics/incident/spans.js'
+import { timeOfDay } from '../../../src/diagnostics/incident/words.js'
 import type { IncidentFrame } from '../../../src/sim/play/incident/player.js'
 import type { Summary } from '../../../src/sim/play/incident/summary.js'
 import type { NodeScene } from '../../../src/sim/play/scene.js'

@@ -1,6 +1,6 @@
 /** Each node's roles and faults over time, with the cursor. */
-import type { Span } from '../../../src/replica/incident/spans.js'
-import { duration, timeOfDay } from '../../../src/replica/incident/words.js'
+import type { Span } from '../../../src/diagnostics/incident/spans.js'
+import { duration, timeOfDay } from '../../../src/diagnostics/incident/words.js'
 import type { Lane } from '../../../src/sim/play/incident/summary.js'
 
 export function Timeline(props: {

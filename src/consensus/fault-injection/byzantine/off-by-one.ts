@@ -1,7 +1,7 @@
 /**
  * A faulty replica whose votes and proposals are slightly wrong: the view or index is off by one,
  * or an earlier message is repeated. It cycles through these changes. The Twins search applies the
- * same changes to messages in flight (sim/twins/mutation.ts).
+ * same changes to messages in flight (self-test/twins/mutation.ts).
  */
 import type { Message, Proposed, SlotId, Statement } from '../../pbft/messages.js'
 import { type Behaviour, replaceMessage } from './faulty-replica.js'

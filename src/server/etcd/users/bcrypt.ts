@@ -1,7 +1,7 @@
 /** bcrypt on Node's thread pool. It is a native addon, so it is loaded on first use. */
 
 import { messageOf } from '../../../base/error-code.js'
-import { requireInstalled } from '../../../crypto/package-files.js'
+import { requireInstalled } from '../../../os/package-files.js'
 import { Code, RpcError } from '../../../rpc/status.js'
 import type { Bcrypt } from './passwords.js'
 

@@ -1,9 +1,9 @@
 /** A position in one recording. It goes back by replaying from an earlier state. */
 import { Reader } from '../../../base/varint.js'
 import type { Effect, Input } from '../../../consensus/contract.js'
-import { FRAME, UNITS_PER_MS } from '../../../replica/incident/format.js'
-import { type AnyAlignedRecording, replayableOf } from '../../../replica/incident/incident.js'
-import { Playback } from '../../../replica/incident/playback.js'
+import { FRAME, UNITS_PER_MS } from '../../../diagnostics/incident/format.js'
+import { type AnyAlignedRecording, replayableOf } from '../../../diagnostics/incident/incident.js'
+import { Playback } from '../../../diagnostics/incident/playback.js'
 import type { AnyCore, AnyMessage } from './views.js'
 
 /** How much history before the position is replayed for the list of recent steps. */

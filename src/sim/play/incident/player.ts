@@ -1,8 +1,8 @@
 /** Shows any moment of an incident as a scene of the playground. */
-import type { NodeHistory } from '../../../replica/incident/history.js'
-import type { Incident } from '../../../replica/incident/incident.js'
-import { includes, shiftSpan } from '../../../replica/incident/spans.js'
-import { counted, duration } from '../../../replica/incident/words.js'
+import type { NodeHistory } from '../../../diagnostics/incident/history.js'
+import type { Incident } from '../../../diagnostics/incident/incident.js'
+import { includes, shiftSpan } from '../../../diagnostics/incident/spans.js'
+import { counted, duration } from '../../../diagnostics/incident/words.js'
 import {
   type CoreScene,
   ENTRIES_SHOWN_MAX,

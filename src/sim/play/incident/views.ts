@@ -1,6 +1,6 @@
 /** Selects the playground's Raft or PBFT descriptions, by the protocol of a recording. */
 import type { Core, Note } from '../../../consensus/contract.js'
-import type { Incident } from '../../../replica/incident/incident.js'
+import type { Incident } from '../../../diagnostics/incident/incident.js'
 import { pbftView } from '../pbft-view.js'
 import { raftView } from '../raft-view.js'
 import type { ProtocolView, RequestLabeller } from '../view.js'

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
+import type { KeyEntry } from '../../../../src/diagnostics/dashboard-answers.js'
 import type { Version } from '../../../../src/machine/kv/version.js'
-import type { KeyEntry } from '../../../../src/replica/dashboard-answers.js'
 import { listKeys } from '../../../../src/server/dashboard/key-list.js'
 
 function storeOf(keys: readonly string[], deleted: readonly string[] = []) {
