@@ -10,7 +10,7 @@ import { Code, RpcError } from './status.js'
 import type { ClientStream, Codec, Reservation, Sealing, ServerStream } from './types.js'
 
 /** The maximum size of messages that are merged into one. Well below what receivers accept. */
-const JOINED_BYTES_MAX = 256 * 1024
+export const JOINED_BYTES_MAX: number = 256 * 1024
 /**
  * The lower high-water mark that applies while half of the server's byte budget is in use.
  * Otherwise a few hundred streams that are never read would use up the rest, and a large message

@@ -53,12 +53,22 @@ import { ARCHIVE_MS } from '../../src/node/start-node.js'
 import { FILE_EVERY_MS, FOLDER_BYTES_MAX } from '../../src/node/status/incident-folder.js'
 import { TIMEOUTS_MAX as RESEND_TIMEOUTS_MAX } from '../../src/replica/driver/forwarding.js'
 import { QUEUE_MS_MAX } from '../../src/replica/driver/pending.js'
+import {
+  FRAGMENTS_BYTES_MAX,
+  RESPONSE_BYTES_MAX as WATCH_RESPONSE_BYTES_MAX,
+} from '../../src/replica/etcd/watch-stream.js'
 import { SNAPSHOT_LIMITS } from '../../src/replica/snapshots/setup.js'
 import { TIMEOUT_MS_MAX as CALL_TIMEOUT_MS_MAX } from '../../src/rpc/call-head.js'
 import { PEER_CHANNEL } from '../../src/rpc/communicator/link.js'
 import { RECALL_MS_MAX } from '../../src/rpc/communicator/peer-verifier.js'
 import { COMMUNICATOR_LIMITS } from '../../src/rpc/communicator/types.js'
-import { CHANNEL_LIMITS, CLIENT_PORT_LIMITS, PEER_PORT_LIMITS } from '../../src/rpc/limits.js'
+import { JOINED_BYTES_MAX } from '../../src/rpc/grpc-stream.js'
+import {
+  CHANNEL_LIMITS,
+  CLIENT_PORT_LIMITS,
+  limitsWithin,
+  PEER_PORT_LIMITS,
+} from '../../src/rpc/limits.js'
 import { HEADER_BYTES_MAX } from '../../src/rpc/link.js'
 import { MESSAGE_CHARS_MAX } from '../../src/rpc/metadata.js'
 import { HUNG_NAME_PAUSE_MS, LATE_MS as LATE_LOOKUP_MS } from '../../src/rpc/resolver.js'
@@ -108,6 +118,12 @@ const BELOW: Readonly<Record<string, readonly Relation[]>> = {
       'a client accepts a signed batch of results',
       SEALED_BYTES_MAX,
       CHANNEL_LIMITS.receiveBytesMax,
+    ],
+    ['merged messages fit into a gRPC message', JOINED_BYTES_MAX, GRPC_MESSAGE_BYTES_MAX],
+    [
+      "a stream can queue a revision's events",
+      WATCH_RESPONSE_BYTES_MAX,
+      CLIENT_PORT_LIMITS.streamQueuedBytesMax,
     ],
     ['a peer accepts the epoch proofs', PROOFS_BYTES_MAX, PEER_CHANNEL.receiveBytesMax],
     [
@@ -205,6 +221,11 @@ const AT_MOST: readonly Relation[] = [
     'a short query is charged for what it has packed',
     SHORT_STEPS_MAX * PACKED_BYTES_MAX,
     SHORT_QUERY_BYTES,
+  ],
+  [
+    "the JSON streams of a node with 1 GiB can queue a revision's fragments as base64",
+    (4 * FRAGMENTS_BYTES_MAX) / 3,
+    limitsWithin(CLIENT_PORT_LIMITS, 1024 * MIB).unreadJsonBytesMax,
   ],
   ['the largest request fits into half of the space reserve', requestBytesMax, reserveBytes(0) / 2],
   ["the WAL accepts Raft's metadata", RAFT_SHAPE_BYTES_MAX, SHAPE_BYTES_MAX],

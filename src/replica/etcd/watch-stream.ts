@@ -46,9 +46,9 @@ const WATCHES_MAX = 100_000
 /** Maximum number of responses queued behind a fragmented revision. With more, the stream ends. */
 const BACKLOG_MAX = 10_000
 /** Maximum size of a revision's events that are written at once. No stream could queue more. */
-const RESPONSE_BYTES_MAX = 48 * 1024 * 1024
+export const RESPONSE_BYTES_MAX: number = 48 * 1024 * 1024
 /** The same for fragments. With 1 GiB of memory, all JSON streams together queue only 32 MiB. */
-const FRAGMENTS_BYTES_MAX = 24 * 1024 * 1024
+export const FRAGMENTS_BYTES_MAX: number = 24 * 1024 * 1024
 /** The watch id of a response that concerns no watch, or all watches of the stream. */
 const NO_WATCH = -1
 /** Quorate's client requests this watch id, and recognizes a Quorate server by the rejection. */

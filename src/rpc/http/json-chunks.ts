@@ -5,12 +5,13 @@
  */
 import { type DescField, type DescMessage, ScalarType } from '@bufbuild/protobuf'
 import { BinaryReader, WireType } from '@bufbuild/protobuf/wire'
+import { assert } from '../../base/assert.js'
 import { base64Of, jsonFieldsOf } from './json-fields.js'
 
 /** How many bytes are converted to JSON at a time: about 10 ms of work for small items. */
 export const JSON_CHUNK_BYTES: number = 64 * 1024
-/** A multiple of three, so that only the last part of a base64 text has padding. */
 const BASE64_CHUNK_BYTES = (3 * JSON_CHUNK_BYTES) / 4
+assert(BASE64_CHUNK_BYTES % 3 === 0, 'only the last part of a base64 text may have padding')
 
 /** Adjacent encoded fields, or the content of one long field. */
 interface Piece {
