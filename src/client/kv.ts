@@ -2,7 +2,6 @@
 
 import { types } from 'node:util'
 import { EMPTY } from '../base/bytes.js'
-import { utf8Decode, utf8Encode } from '../base/utf8.js'
 import {
   DeleteRangeRequest,
   DeleteRangeResponse,
@@ -24,9 +23,11 @@ import { rejection } from './verdict.js'
 /** A key or value. A string is encoded as UTF-8. */
 export type Bytes = string | Uint8Array
 
+const encoder = new TextEncoder()
+
 /** Throws ClientError (InvalidRequest) for other types. `what` names the argument in the error. */
 export function toBytes(text: Bytes, what = 'a value'): Uint8Array {
-  if (typeof text === 'string') return utf8Encode(text)
+  if (typeof text === 'string') return encoder.encode(text)
   // Not `instanceof`: under Jest, Node's arrays belong to a different realm than the test's.
   if (types.isUint8Array(text)) return text
   const advice = what === 'a value' && text != null ? ': encode it, as with JSON.stringify' : ''
@@ -221,7 +222,7 @@ function decode<T>(result: Uint8Array, type: { decode(bytes: Uint8Array): T }): 
   if (code === undefined)
     throw new ClientError('InvalidRequest', 'the response is not from the key-value store')
   const known = toCode(code)
-  const message = utf8Decode(body)
+  const message = Buffer.from(body).toString()
   if (known === Code.RESOURCE_EXHAUSTED) throw new ClientError('Overloaded', message, known)
   throw rejection(known, message)
 }

@@ -1,4 +1,5 @@
 /** `lease`, with etcdctl's output. */
+import { setTimeout as sleep } from 'node:timers/promises'
 import { TIMER_MS_MAX } from '../../base/timers.js'
 import type { LeaseKeepAliveResponse } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { CliError, EXIT, usageError } from '../errors.js'
@@ -101,8 +102,7 @@ export async function keepAlive(
       }
       tellKept(flags, response)
       if (flags.once === true) return
-      const pauseMs = Math.min((response.TTL * 1_000) / 3, TIMER_MS_MAX)
-      await new Promise((resolve) => setTimeout(resolve, pauseMs))
+      await sleep(Math.min((response.TTL * 1_000) / 3, TIMER_MS_MAX))
     }
   })
 }

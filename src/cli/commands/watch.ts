@@ -2,7 +2,6 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
-import { utf8Decode } from '../../base/utf8.js'
 import type { EtcdClient } from '../../client/etcd/client.js'
 import type { WatchBatch, WatchEvent } from '../../client/etcd/watch.js'
 import type { ResponseHeader } from '../../gen/etcd/api/etcdserverpb/rpc.js'
@@ -133,8 +132,8 @@ async function run(
   const env = {
     ETCD_WATCH_REVISION: String(batch.revision),
     ETCD_WATCH_EVENT_TYPE: JSON.stringify(type === 'put' ? 'PUT' : 'DELETE'),
-    ETCD_WATCH_KEY: JSON.stringify(utf8Decode(kv.key)),
-    ETCD_WATCH_VALUE: JSON.stringify(utf8Decode(kv.value)),
+    ETCD_WATCH_KEY: JSON.stringify(Buffer.from(kv.key).toString()),
+    ETCD_WATCH_VALUE: JSON.stringify(Buffer.from(kv.value).toString()),
   }
   const child = spawn(program, args, { stdio: 'inherit', env: { ...process.env, ...env } })
   const [code, signal]: unknown[] = await once(child, 'exit').catch((error: unknown) => {

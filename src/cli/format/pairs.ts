@@ -1,7 +1,6 @@
 /** Formats keys and values as text or JSON. */
 
-import { equalBytes } from '../../base/bytes.js'
-import { utf8Decode, utf8Encode } from '../../base/utf8.js'
+import { isUtf8 } from 'node:buffer'
 import type {
   DeleteRangeResponse,
   PutResponse,
@@ -13,8 +12,7 @@ import type { KeyValue } from '../../gen/etcd/api/mvccpb/kv.js'
 
 /** Returns UTF-8 bytes as text, and others in base64 under `...Base64`, so that nothing is lost. */
 export function bytesJson(field: string, bytes: Uint8Array): Record<string, string> {
-  const text = utf8Decode(bytes)
-  if (equalBytes(utf8Encode(text), bytes)) return { [field]: text }
+  if (isUtf8(bytes)) return { [field]: Buffer.from(bytes).toString() }
   return { [`${field}Base64`]: Buffer.from(bytes).toString('base64') }
 }
 

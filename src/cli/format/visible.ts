@@ -2,8 +2,7 @@
  * Escapes terminal control characters in stored keys and values, which could move the cursor,
  * change the window title, or reverse the text. Only output to a terminal is escaped, not a pipe.
  */
-import { equalBytes } from '../../base/bytes.js'
-import { utf8Decode, utf8Encode } from '../../base/utf8.js'
+import { isUtf8 } from 'node:buffer'
 
 /** Control characters except newline and tab, and characters that change the text direction. */
 const CONTROLS = /[^\P{Cc}\n\t]|[\p{Bidi_Control}\u2028\u2029]/gu
@@ -11,7 +10,7 @@ const CONTROLS = /[^\P{Cc}\n\t]|[\p{Bidi_Control}\u2028\u2029]/gu
 const NO_TEXT = /[^\n\t -~]/g
 
 export function escapeControls(text: string): string {
-  return text.replace(CONTROLS, (one) => hexOf(utf8Encode(one)))
+  return text.replace(CONTROLS, (one) => hexOf(Buffer.from(one)))
 }
 
 /** Escapes control characters in a line of JSON as `\uXXXX`, so that it keeps its value. */
@@ -20,8 +19,7 @@ export function escapeJsonControls(line: string): string {
 }
 
 export function escapeBytes(bytes: Uint8Array): string {
-  const text = utf8Decode(bytes)
-  if (equalBytes(utf8Encode(text), bytes)) return escapeControls(text)
+  if (isUtf8(bytes)) return escapeControls(Buffer.from(bytes).toString())
   return Buffer.from(bytes)
     .toString('latin1')
     .replace(NO_TEXT, (one) => hexOf([one.charCodeAt(0)]))

@@ -6,7 +6,6 @@
 import { z } from 'zod'
 import { crc32c } from '../../base/crc32c.js'
 import { latin1Decode } from '../../base/latin1.js'
-import { utf8Decode } from '../../base/utf8.js'
 import { BackupError, type BoltReader } from '../../machine/backup/bolt-reader.js'
 import { BUCKETS } from '../../machine/backup/etcd-file.js'
 import { UnknownOutcome } from '../../machine/backup/etcd-replay.js'
@@ -91,7 +90,7 @@ export function membersOf(sources: Sources): ReadonlyMap<string, EtcdMember> {
 /** Reads the members from the db file's bucket. Returns null for etcd before 3.6. */
 function ofBucket({ db, appliedIndex, log }: Sources): Membership | null {
   const texts = (bucket: string) =>
-    new Map([...db.entries(bucket)].map(({ key, value }) => [latin1Decode(key), utf8Decode(value)]))
+    new Map([...db.entries(bucket)].map(({ key, value }) => [latin1Decode(key), textOf(value)]))
   if (/^3\.[0-5]\./.test(texts(BUCKETS.cluster).get('clusterVersion') ?? '3.0.0')) return null
   const members = new Map(
     [...texts(BUCKETS.members)].map(([id, text]) => [id, parse(MEMBER, text)]),
@@ -115,7 +114,7 @@ function ofSnapshot({ log, snap }: Sources): Membership {
     const file = fieldsOf(snap.read(name))
     if (file === null || file.bytes(2).length === 0) continue
     if (BigInt(crc32c(file.bytes(2)) >>> 0) !== file.number(1)) continue
-    const store = parse(V2_STORE, utf8Decode(message(file.bytes(2)).bytes(1)))
+    const store = parse(V2_STORE, textOf(message(file.bytes(2)).bytes(1)))
     const cluster = store.Root.Children[0].Children
     const members = new Map<string, EtcdMember>()
     for (const [id, { Children }] of Object.entries(cluster.members.Children)) {
@@ -145,7 +144,7 @@ function applyChange({ members, removed, hasLearnersFlag }: Membership, entry: E
     if (members.delete(id)) removed.add(id)
     return
   }
-  const { isPromote, ...given } = parse(CONTEXT, utf8Decode(change.bytes(4)))
+  const { isPromote, ...given } = parse(CONTEXT, textOf(change.bytes(4)))
   const known = members.get(id)
   const others = [...members.values()].filter((one) => one !== known)
   if (others.some(({ peerURLs }) => peerURLs.some((url) => given.peerURLs.includes(url)))) return
@@ -167,11 +166,15 @@ function publishedBy({ request }: EtcdEntry): { id: string; name: string } | nul
   const fields = fieldsOf(request)
   if (fields?.messages.includes(SET_ATTRIBUTES)) {
     const set = message(fields.bytes(SET_ATTRIBUTES))
-    return { id: set.number(1).toString(16), name: utf8Decode(message(set.bytes(2)).bytes(1)) }
+    return { id: set.number(1).toString(16), name: textOf(message(set.bytes(2)).bytes(1)) }
   }
   if (fields === null || latin1Decode(fields.bytes(2)) !== 'PUT') return null
   const [, id] = ATTRIBUTES_PATH.exec(latin1Decode(fields.bytes(3))) ?? []
-  return id === undefined ? null : { id, ...parse(ATTRIBUTES, utf8Decode(fields.bytes(4))) }
+  return id === undefined ? null : { id, ...parse(ATTRIBUTES, textOf(fields.bytes(4))) }
+}
+
+function textOf(bytes: Uint8Array): string {
+  return Buffer.from(bytes).toString()
 }
 
 function message(bytes: Uint8Array): Fields {

@@ -1,5 +1,4 @@
 /** Formats etcd's messages like etcdctl with `-w fields`: one `"Name" : value` per line. */
-import { utf8Decode } from '../../../base/utf8.js'
 import type {
   DeleteRangeResponse,
   PutResponse,
@@ -32,7 +31,7 @@ export function kvLines(kv: KeyValue, prefix = ''): Field[] {
 }
 
 function quoted(bytes: Uint8Array): string {
-  return JSON.stringify(utf8Decode(bytes))
+  return JSON.stringify(Buffer.from(bytes).toString())
 }
 
 export function rangeLines({ header, kvs, more, count }: RangeResponse): Field[] {
