@@ -15,6 +15,8 @@ const PROBES = {
   'file modes': isUnix,
   signals: isUnix,
   'Unix sockets': isUnix,
+  // Node 24.21 discards the intermediate certificates that a client sends.
+  "a client's chain": () => !process.version.startsWith('v24.21.'),
   // BusyBox's `flock` works, but has no `--version`.
   flock: () => isLinux() && versionOf('flock').error === undefined,
   git: () => versionOf('git').status === 0,

@@ -7,6 +7,7 @@ import { commonNameOf } from '../../../src/rpc/tls/names.js'
 import { readRevocationLists, TlsError } from '../../../src/rpc/tls/pem.js'
 import { tryHandshake } from '../../../src/rpc/tls/trial.js'
 import { Authority, listInPem } from '../../support/certificates.js'
+import { lacks } from '../../support/facilities.js'
 
 /** The serial number of each CA's first certificate. The intermediate CAs have it too. */
 const SERIAL = '02'
@@ -67,10 +68,13 @@ async function present({ by = 'issuing', sent = [], trusted, lists = {} }: Setup
   return { reasons: [asServer?.reason, asClient?.reason], foreign: foreignListsOf([checking]) }
 }
 
+/** Whether lists are checked against a sent chain that this Node does not reveal. */
+const isHidden = ({ sent, lists }: Setup) => Boolean(sent && lists) && lacks("a client's chain")
+
 const WHOLE: Name[] = ['issuing', 'middle']
 const ALL: Name[] = ['root', ...WHOLE]
 
-it.each<[string, Setup]>([
+it.for<[string, Setup]>([
   ['the root', { sent: WHOLE, trusted: ['root'] }],
   ['the middle CA', { sent: ['issuing'], trusted: ['middle'] }],
   ['the issuing CA', { trusted: ['issuing'] }],
@@ -89,11 +93,12 @@ it.each<[string, Setup]>([
     'a chain in another order',
     { sent: ['middle', 'issuing'], trusted: ['root'], lists: { root: '7f' } },
   ],
-])('accepts a certificate, given %s', async (_, setup) => {
+])('accepts a certificate, given %s', async ([, setup], { skip }) => {
+  skip(isHidden(setup))
   expect((await present(setup)).reasons).toEqual([undefined, undefined])
 })
 
-it.each<[string, Setup, RegExp]>([
+it.for<[string, Setup, RegExp]>([
   [
     "of the trusted CA's sibling",
     { by: 'sibling', sent: ['sibling', 'middle', 'root'], trusted: ['issuing'] },
@@ -129,7 +134,8 @@ it.each<[string, Setup, RegExp]>([
     { sent: Array(16).fill('sibling'), trusted: ALL, lists: { root: '7f' } },
     /more than 16/,
   ],
-])('rejects a certificate %s', async (_, setup, reason) => {
+])('rejects a certificate %s', async ([, setup, reason], { skip }) => {
+  skip(isHidden(setup))
   const matching = expect.stringMatching(reason)
   expect((await present(setup)).reasons).toEqual([matching, matching])
 })

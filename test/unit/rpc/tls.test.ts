@@ -25,6 +25,7 @@ import { serialsIn } from '../../../src/rpc/tls/pem.js'
 import { POLL_INTERVAL_MS } from '../../../src/rpc/tls/revocation-watch.js'
 import { type Security, unary } from '../../../src/rpc/types.js'
 import { Authority, type Wanted, writePair } from '../../support/certificates.js'
+import { lacks } from '../../support/facilities.js'
 import { echo } from './support.js'
 
 const dir = mkdtempSync(join(tmpdir(), 'quorate-tls-'))
@@ -250,7 +251,10 @@ describe('a port with TLS', () => {
     await expect(ask(port, caller)).rejects.toThrow('its certificate is revoked')
   })
 
-  it('rejects a certificate whose issuer is revoked, also when the client resumes its session', async () => {
+  it('rejects a certificate whose issuer is revoked, also when the client resumes its session', async ({
+    skip,
+  }) => {
+    skip(lacks("a client's chain"))
     const issuer = await ca.authorize('Issuer', '7f')
     const { cert, key } = await issuer.issue({ cn: 'alice' })
     // As openssl writes several lists into one file.
