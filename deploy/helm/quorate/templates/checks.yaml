@@ -28,7 +28,7 @@
 
 {{- if .Release.IsInstall }}
 {{- if include "quorate.installed" . | fromJson }}
-{{- fail (printf "the StatefulSet %s already exists: docs/helm.md has the steps to take it over" $name) }}
+{{- fail (printf "the StatefulSet %s already exists: see docs/helm.md#an-existing-statefulset" $name) }}
 {{- end }}
 {{- if not (or .Values.fullnameOverride (eq $name .Release.Name) (int (include "quorate.keptVolumes" .))) }}
 {{- $claim := printf "data-%s-0" .Release.Name }}
