@@ -133,21 +133,23 @@ export function sqlite([rows]) {
   }
 }
 
+/** One row for each dimension. The benchmark itself prints every operation. */
 export function growth([rows]) {
+  const ratioOf = ({ smallMicros, largeMicros }) => largeMicros / smallMicros
   const groups = Map.groupBy(rows, ({ grows, from }) => `${from} ${grows}`)
-  return {
-    body: [...groups.values()].map((group) => {
-      const [{ grows, from, to }] = group
-      return table(
-        ['CPU', `${number(from)} ${grows}`, `${number(to)} ${grows}`, 'ratio'],
-        group.map(({ call, smallMicros, largeMicros }) => [
-          call,
-          ...[smallMicros, largeMicros].map(microseconds),
-          number(largeMicros / smallMicros),
-        ]),
-      )
-    }),
-  }
+  const lines = [...groups.values()].map((group) => {
+    const sorted = group.toSorted((a, b) => ratioOf(a) - ratioOf(b))
+    const worst = sorted.at(-1)
+    return [
+      `${number(worst.from)} to ${number(worst.to)} ${worst.grows}`,
+      group.length,
+      number(ratioOf(sorted[Math.floor(sorted.length / 2)])),
+      number(ratioOf(worst)),
+      worst.call,
+    ]
+  })
+  const head = ['CPU', 'operations', 'median ratio', 'highest ratio', 'its operation']
+  return { body: [table(head, lines)] }
 }
 
 export function overload([rows]) {

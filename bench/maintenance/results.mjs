@@ -48,25 +48,18 @@ export function describePoint(point) {
 /** Throws if a selected point is missing, so that a partial run cannot pass for a whole one. */
 export function render(results, selected, page) {
   const points = selected.map((fields) => rowOf(results, fields))
-  const tableOf = (operation, columns, title = OPERATIONS[operation].label) => {
+  const tableOf = (operation) => {
     const rows = points
       .filter((point) => point.operation === operation)
       .map((point) => [
         `${SYSTEMS[point.protocol].label}, ${STORES[point.store].label}`,
-        ...Object.values(columns).map((cell) => cell(point)),
+        ...Object.values(COLUMNS).map((cell) => cell(point)),
       ])
-    return rows.length === 0 ? [] : table([title, ...Object.keys(columns)], rows)
+    const head = [OPERATIONS[operation].label, ...Object.keys(COLUMNS)]
+    return rows.length === 0 ? [] : table(head, rows)
   }
-  const ratioToEmpty = ({ protocol, operation, changePauseMs }) =>
-    number(changePauseMs / rowOf(results, { protocol, operation, store: 'empty' }).changePauseMs)
   const block = [
-    ...MATRIX.operation.map((operation) => tableOf(operation, COLUMNS)),
-    tableOf('restart', RESTART_COLUMNS, 'transfer after the restart'),
-    tableOf(
-      'replace',
-      { ...CHANGE_COLUMNS, 'ratio to the empty store': ratioToEmpty },
-      '`member replace`',
-    ),
+    ...MATRIX.operation.map(tableOf),
     paragraph(`Measured with ${[...new Set(points.map(({ machine }) => machine))].join(' or ')}.`),
   ]
   writeFileSync(
