@@ -127,10 +127,9 @@ function checkRules(file, text) {
 
 function checkSuites() {
   const [, names] = /^SUITES=\(([^)]+)\)/m.exec(readFileSync(join(root, '.ci/long'), 'utf8'))
-  const listed = firstCellsOf('docs/internals/reliability.md').join()
+  const listed = firstCellsOf('test/README.md').join()
   for (const name of names.split(/\s+/))
-    if (!listed.includes(`\`${name}\``))
-      problems.push(`docs/internals/reliability.md: has no suite ${name}`)
+    if (!listed.includes(`\`${name}\``)) problems.push(`test/README.md: has no suite ${name}`)
 }
 
 /** Of all rows in the page's tables. */
