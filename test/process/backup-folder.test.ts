@@ -120,6 +120,16 @@ it.each([true, false])(
   },
 )
 
+it('does not advise a stale backup after a wrong password', async () => {
+  const { root, node } = await single(true)
+  const run = (...args: string[]) => quorate([...args, `--endpoints=${node.clientEndpoint}`])
+  await run('user', 'add', 'root:right')
+  await run('auth', 'enable')
+  const { stderr } = await save(node, join(root, 'file'), '--user=root:wrong')
+  expect(stderr).toContain('authentication failed')
+  expect(stderr).not.toContain('stale')
+})
+
 it('writes a backup to stdout, and fails if the reader has left', async () => {
   const { root, node } = await single()
   await write(node, 'a')

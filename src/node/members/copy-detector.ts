@@ -270,7 +270,7 @@ function usedKey(by: NodeId): NodeError {
   return dataRefused(
     `this data directory was wiped: ${by} knows another one with this key. ` +
       'A replica that has lost its log and votes must not vote again with its key; put the directory back ' +
-      'as it was when the node last ran, or give the replica another key with `quorate member replace` (docs/members.md)',
+      'as it was when the node last ran, or give the replica another key with `quorate member replace` (docs/pbft.md#a-lost-replica)',
   )
 }
 
