@@ -31,7 +31,7 @@ export const BUGS: Bugs = {
   },
   'lock-after-one-wait': {
     file: 'server/etcd/concurrency/lock-order.ts',
-    find: '      if (before.kv === null) return before.revision\n',
+    find: '    if (before.kv === null) return before.revision\n',
     replace: `      const state = place as { waited?: boolean }
       if (before.kv === null || state.waited === true) return before.revision
       state.waited = true
@@ -39,6 +39,24 @@ export const BUGS: Bugs = {
     why: 'A waiting client gets the lock once the key before its own is deleted, although another client still holds it.',
     caughtBy: {
       test: { file: 'server/etcd/concurrency.test.ts', title: 'stay with their holder' },
+    },
+  },
+  'lock-retry-does-not-write': {
+    file: 'server/etcd/concurrency/lock-order.ts',
+    find: 'const rewrite = [putOp(key, value, lease), getOp(key)]',
+    replace: 'const rewrite = [getOp(key)]',
+    why: 'A cancelled Lock deletes the key with which its retry holds the lock (this happened).',
+    caughtBy: {
+      test: { file: 'server/etcd/concurrency.test.ts', title: 'with which a retry holds' },
+    },
+  },
+  'lock-last-writer-deletes': {
+    file: 'server/etcd/concurrency/lock-order.ts',
+    find: 'written === rev ? deleteOp(key) :',
+    replace: 'written >= rev ? deleteOp(key) :',
+    why: 'A cancelled Lock deletes the key with which an earlier call holds the lock.',
+    caughtBy: {
+      test: { file: 'server/etcd/concurrency.test.ts', title: 'with which an earlier call holds' },
     },
   },
   'machine-applies-with-its-own-version': {

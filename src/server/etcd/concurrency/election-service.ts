@@ -1,5 +1,4 @@
 /** v3electionpb.Election. The create revision of the leader's key identifies its term. */
-import { equalBytes } from '../../../base/bytes.js'
 import type {
   CampaignRequest,
   CampaignResponse,
@@ -12,15 +11,8 @@ import { etcdElection } from '../../../rpc/etcd-services.js'
 import { Code, RpcError } from '../../../rpc/status.js'
 import { type CallContext, type Route, streaming, unary } from '../../../rpc/types.js'
 import { notServing } from '../errors.js'
-import { deleteOp, Keyspace, putOp } from './keyspace.js'
-import {
-  awaitTurn,
-  joinQueue,
-  type LockParts,
-  prefixOf,
-  signalOf,
-  withEtcdLockCode,
-} from './lock-order.js'
+import { createdAt, deleteOp, Keyspace, putOp } from './keyspace.js'
+import { acquire, type LockParts, prefixOf, withEtcdLockCode } from './lock-order.js'
 import { observe } from './observe.js'
 
 export function electionRoutes(parts: LockParts): Route[] {
@@ -49,15 +41,9 @@ async function campaign(
   { name, lease, value }: CampaignRequest,
   context: CallContext,
 ): Promise<CampaignResponse> {
-  const keys = new Keyspace(parts, context)
-  const prefix = prefixOf(name)
-  const place = await joinQueue(parts, context, prefix, { lease, value })
+  const { place } = await acquire(parts, context, { name, lease, value })
   const leader = { name, key: place.key, rev: place.rev, lease: place.lease }
-  // If the lease was already a candidate, it keeps its position, and only its value is updated.
-  if (place.found !== null && !equalBytes(place.found, value))
-    await proclaim(parts, leader, value, context)
-  await awaitTurn(parts, keys, prefix, place, signalOf(context))
-  return { header: parts.headers.of(place.revision), leader }
+  return { header: parts.headers.of(place.written), leader }
 }
 
 async function proclaim(
@@ -68,7 +54,7 @@ async function proclaim(
 ): Promise<ProclaimResponse> {
   const { key, rev, lease } = named(leader)
   const keys = new Keyspace(parts, context)
-  const { succeeded, revision } = await keys.ifCreatedAt(key, rev, [putOp(key, value, lease)])
+  const { succeeded, revision } = await keys.txn(createdAt(key, rev), [putOp(key, value, lease)])
   if (!succeeded) throw new RpcError(Code.UNKNOWN, 'election: not leader')
   return { header: parts.headers.of(revision) }
 }
@@ -90,7 +76,7 @@ async function resign(
   context: CallContext,
 ): Promise<ResignResponse> {
   const { key, rev } = named(leader)
-  const { revision } = await new Keyspace(parts, context).ifCreatedAt(key, rev, [deleteOp(key)])
+  const { revision } = await new Keyspace(parts, context).txn(createdAt(key, rev), [deleteOp(key)])
   return { header: parts.headers.of(revision) }
 }
 

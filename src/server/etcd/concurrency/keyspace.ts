@@ -35,7 +35,10 @@ const EMPTY = new Uint8Array(0)
 const ASCEND = 1
 const DESCEND = 2
 const BY_CREATION = 2
+const EQUAL = 0
+const GREATER = 1
 const CREATED = 1
+const MODIFIED = 2
 
 /**
  * Returns a context for requests that must run even if the caller has disconnected. They keep the
@@ -87,22 +90,8 @@ export class Keyspace {
     return this.#find(oneOf(prefix, ASCEND))
   }
 
-  /**
-   * Executes `then` if the key was created at this revision (0: it is absent), else `otherwise`.
-   */
-  async ifCreatedAt(
-    key: Uint8Array,
-    revision: number,
-    then: RequestOp[],
-    otherwise: RequestOp[] = [],
-  ): Promise<TxnOutcome> {
-    const compare: Compare = {
-      result: 0,
-      target: CREATED,
-      key,
-      targetUnion: { $case: 'createRevision', value: revision },
-      rangeEnd: EMPTY,
-    }
+  /** Executes `then` if the comparison holds, else `otherwise`. */
+  async txn(compare: Compare, then: RequestOp[], otherwise: RequestOp[] = []): Promise<TxnOutcome> {
     const request = { compare: [compare], success: then, failure: otherwise }
     const bytes = await this.#run(CommandTag.TXN, TxnRequest.encode(request).finish())
     const { succeeded, header, responses } = TxnResponse.decode(bytes)
@@ -123,9 +112,33 @@ export class Keyspace {
   }
 }
 
-export function putOp(key: Uint8Array, value: Uint8Array, lease: string): RequestOp {
-  const flags = { prevKv: false, ignoreValue: false, ignoreLease: false }
-  const request: PutRequest = { key, value, lease, ...flags }
+/** Holds if the key was created at this revision. With 0, it holds if the key is absent. */
+export function createdAt(key: Uint8Array, revision: number): Compare {
+  const targetUnion = { $case: 'createRevision', value: revision } as const
+  return { result: EQUAL, target: CREATED, key, targetUnion, rangeEnd: EMPTY }
+}
+
+/** Holds if the key was last written at this revision. */
+export function modifiedAt(key: Uint8Array, revision: number): Compare {
+  const targetUnion = { $case: 'modRevision', value: revision } as const
+  return { result: EQUAL, target: MODIFIED, key, targetUnion, rangeEnd: EMPTY }
+}
+
+/** Executes `op` only if a key with this prefix was created at or before the revision. */
+export function ifAnyUpToOp(prefix: Uint8Array, revision: number, op: RequestOp): RequestOp {
+  const allLater = {
+    ...createdAt(prefix, revision),
+    result: GREATER,
+    rangeEnd: endOf(prefix),
+  } as const
+  const request = { compare: [allLater], success: [], failure: [op] }
+  return { request: { $case: 'requestTxn', value: request } }
+}
+
+/** Writes a key. With a null value, the key must exist, and keeps its value. */
+export function putOp(key: Uint8Array, value: Uint8Array | null, lease: string): RequestOp {
+  const flags = { prevKv: false, ignoreValue: value === null, ignoreLease: false }
+  const request: PutRequest = { key, value: value ?? EMPTY, lease, ...flags }
   return { request: { $case: 'requestPut', value: request } }
 }
 

@@ -2,19 +2,34 @@
  * The order of lock holders, as etcd's clients determine it. Each client creates a key below the
  * lock's name, attached to its lease. The client whose key was created first holds the lock. A
  * waiting client watches the key just before its own.
+ *
+ * Calls with the same lease share one key, and may run on different members. No call may delete a
+ * key that another has returned as held. So each call writes the key, and `leaveQueue` deletes it
+ * only on conditions that the store checks.
  */
-import { concat } from '../../../base/bytes.js'
+import { concat, EMPTY } from '../../../base/bytes.js'
 import { latin1Decode } from '../../../base/latin1.js'
 import { LeaseGrantRequest, LeaseGrantResponse } from '../../../gen/etcd/api/etcdserverpb/rpc.js'
 import { CommandTag } from '../../../machine/kv/commands.js'
 import type { WatchHub } from '../../../machine/watch/hub.js'
 import { Code, callerDisconnected, RpcError } from '../../../rpc/status.js'
 import type { CallContext } from '../../../rpc/types.js'
+import { isAbandoned } from '../../../rpc/work-queue.js'
 import { type CommandCall, type CommandParts, runCommand } from '../commands.js'
 import { failAfterWrite } from '../errors.js'
 import { randomLeaseId } from '../lease/lease-id.js'
 import { waitForAnyDeletion } from './changes.js'
-import { countOp, deleteOp, getOp, Keyspace, lastUpToOp, putOp } from './keyspace.js'
+import {
+  countOp,
+  createdAt,
+  deleteOp,
+  getOp,
+  ifAnyUpToOp,
+  Keyspace,
+  lastUpToOp,
+  modifiedAt,
+  putOp,
+} from './keyspace.js'
 
 export interface LockParts extends CommandParts {
   readonly hub: WatchHub
@@ -24,17 +39,48 @@ export interface LockParts extends CommandParts {
 const LEASE_TTL_S = 60
 const SLASH = Uint8Array.of(0x2f)
 
-export interface LockPosition {
+interface LockRequest {
+  readonly name: Uint8Array
+  readonly lease: string
+  /** Null keeps the value of an existing key, and creates a key with an empty value. */
+  readonly value: Uint8Array | null
+}
+
+interface LockPosition {
+  readonly prefix: Uint8Array
   readonly key: Uint8Array
   /** Revision that created the key. */
   readonly rev: number
   readonly lease: string
-  /** The store's revision when the key was created, or was found to exist. */
-  readonly revision: number
-  /** The key's existing value, or null if this request created the key. */
-  readonly found: Uint8Array | null
-  /** Whether this request created the key in an empty queue, and so holds the lock. */
+  /** Revision at which this call wrote the key. It equals `rev` if this call created the key. */
+  readonly written: number
+  /** Whether this call created the key in an empty queue, and so holds the lock. */
   readonly isAlone: boolean
+}
+
+/**
+ * Waits until the lease holds the lock. Returns its position, and the revision at that point.
+ * Throws, and leaves the queue, if the key is deleted or expires or the call is cancelled.
+ */
+export async function acquire(
+  parts: LockParts,
+  context: CallContext,
+  request: LockRequest,
+): Promise<{ readonly place: LockPosition; readonly revision: number }> {
+  const keys = new Keyspace(parts, context)
+  const lease = await leaseOf(parts, request.lease, context)
+  const joining = joinQueue(keys, { ...request, lease })
+  const place = await (lease === request.lease ? joining : joining.catch(failAfterWrite))
+  try {
+    const revision = place.isAlone
+      ? place.written
+      : await awaitTurn(parts, keys, place, signalOf(context))
+    if (isAbandoned(context)) throw callerDisconnected()
+    return { place, revision }
+  } catch (error) {
+    await leaveQueue(keys, place)
+    return failAfterWrite(error)
+  }
 }
 
 export function prefixOf(name: Uint8Array): Uint8Array {
@@ -50,73 +96,58 @@ async function leaseOf(parts: CommandParts, asked: string, context: CommandCall)
   return LeaseGrantResponse.decode(response).ID
 }
 
-/** Joins a lock's queue by creating a key for the lease, unless that key exists. */
-export async function joinQueue(
-  parts: CommandParts,
-  context: CommandCall,
-  prefix: Uint8Array,
-  { lease: asked, value }: { readonly lease: string; readonly value: Uint8Array },
+/** Creates the lease's key at the end of the queue. An existing key is rewritten in its position. */
+async function joinQueue(
+  keys: Keyspace,
+  { name, lease, value }: LockRequest,
 ): Promise<LockPosition> {
-  const lease = await leaseOf(parts, asked, context)
+  const prefix = prefixOf(name)
   const key = concat([prefix, Buffer.from(BigInt(lease).toString(16))])
-  const keys = new Keyspace(parts, context)
-  const create = [putOp(key, value, lease), countOp(prefix)]
-  const joining = keys.ifCreatedAt(key, 0, create, [getOp(key)])
-  const done = await (lease === asked ? joining : joining.catch(failAfterWrite))
-  const { revision, kv, count } = done
-  // Nobody can release the lock of a disconnected client that never learned its lease. A free lock
-  // with the client's own lease must stay acquired:
-  // 1. The client disconnects, and retries with the same lease.
-  // 2. The retry finds the key, and returns the lock.
-  // 3. This request deletes the key, and a second client acquires the lock.
-  if (context.cancelled && lease !== asked) {
-    await leaveQueue(keys, key, revision)
-    return failAfterWrite(callerDisconnected())
-  }
-  if (done.succeeded || kv === null)
-    return { key, rev: revision, lease, revision, found: null, isAlone: count === 1 }
-  return { key, rev: kv.createRevision, lease, revision, found: kv.value, isAlone: false }
+  const create = [putOp(key, value ?? EMPTY, lease), countOp(prefix)]
+  const rewrite = [putOp(key, value, lease), getOp(key)]
+  const { succeeded, revision, kv, count } = await keys.txn(createdAt(key, 0), create, rewrite)
+  const rev = kv?.createRevision ?? revision
+  return { prefix, key, rev, lease, written: revision, isAlone: succeeded && count === 1 }
 }
 
-/**
- * Waits until this key is the oldest under the prefix, and returns the revision at that point.
- * Throws, and leaves the queue, if the key is deleted or expires or the signal is aborted.
- */
-export async function awaitTurn(
-  parts: LockParts,
+/** Waits until this key is the oldest under the prefix, and returns the revision at that point. */
+async function awaitTurn(
+  { hub }: LockParts,
   keys: Keyspace,
-  prefix: Uint8Array,
   place: LockPosition,
   signal: AbortSignal,
 ): Promise<number> {
-  if (place.isAlone) return place.revision
-  // If an earlier request created the key, its client may hold the lock by now, so this request
-  // must not delete it on failure.
-  let isOurs = place.found === null
-  try {
-    for (;;) {
-      const read = lastUpToOp(prefix, place.rev - 1)
-      const before = await keys.ifCreatedAt(place.key, place.rev, [read])
-      if (!before.succeeded) throw new RpcError(Code.UNKNOWN, 'mutex: session is expired')
-      if (before.kv === null) return before.revision
-      isOurs = true
-      const watched = [latin1Decode(before.kv.key), latin1Decode(place.key)]
-      await waitForAnyDeletion(parts.hub, watched, before.revision + 1, signal)
-    }
-  } catch (error) {
-    if (isOurs) await leaveQueue(keys, place.key, place.rev)
-    return failAfterWrite(error)
+  for (;;) {
+    const read = lastUpToOp(place.prefix, place.rev - 1)
+    const before = await keys.txn(createdAt(place.key, place.rev), [read])
+    if (!before.succeeded) throw new RpcError(Code.UNKNOWN, 'mutex: session is expired')
+    if (before.kv === null) return before.revision
+    const watched = [latin1Decode(before.kv.key), latin1Decode(place.key)]
+    await waitForAnyDeletion(hub, watched, before.revision + 1, signal)
   }
 }
 
-/** Deletes the key. Ignores a failure: the key is then deleted when its lease expires. */
-async function leaveQueue(keys: Keyspace, key: Uint8Array, rev: number): Promise<void> {
+/**
+ * Deletes the key, unless another call may hold the lock with it. Ignores a failure: the key is then
+ * deleted when its lease expires.
+ *
+ * A key that has been written since belongs to the later call. Otherwise:
+ * 1. The client cancels this call, and retries with the same lease.
+ * 2. The retry finds the key, and returns the lock.
+ * 3. This call deletes the key, and a second client acquires the lock.
+ *
+ * An earlier call can return the lock in step 2 as well, for example if the retry overtook this
+ * call. So a call that found the key deletes it only while it has a predecessor.
+ */
+async function leaveQueue(keys: Keyspace, place: LockPosition): Promise<void> {
+  const { prefix, key, rev, written } = place
+  const remove = written === rev ? deleteOp(key) : ifAnyUpToOp(prefix, rev - 1, deleteOp(key))
   const afterwards = keys.afterwards()
-  await afterwards.ifCreatedAt(key, rev, [deleteOp(key)]).catch(() => {})
+  await afterwards.txn(modifiedAt(key, written), [remove]).catch(() => {})
 }
 
 /** Returns a signal that is aborted when the call is cancelled or its deadline passes. */
-export function signalOf(context: CallContext): AbortSignal {
+function signalOf(context: CallContext): AbortSignal {
   const controller = new AbortController()
   context.onCancelled(() => controller.abort(new RpcError(Code.CANCELLED, 'context canceled')))
   return controller.signal

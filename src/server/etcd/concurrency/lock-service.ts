@@ -6,15 +6,7 @@ import { CommandTag } from '../../../machine/kv/commands.js'
 import { etcdLock } from '../../../rpc/etcd-services.js'
 import { type CallContext, type Route, unary } from '../../../rpc/types.js'
 import { runCommand } from '../commands.js'
-import { Keyspace } from './keyspace.js'
-import {
-  awaitTurn,
-  joinQueue,
-  type LockParts,
-  prefixOf,
-  signalOf,
-  withEtcdLockCode,
-} from './lock-order.js'
+import { acquire, type LockParts, withEtcdLockCode } from './lock-order.js'
 
 export function lockRoutes(parts: LockParts): Route[] {
   return [
@@ -36,10 +28,7 @@ async function lock(
   { name, lease }: LockRequest,
   context: CallContext,
 ): Promise<LockResponse> {
-  const keys = new Keyspace(parts, context)
-  const prefix = prefixOf(name)
-  const place = await joinQueue(parts, context, prefix, { lease, value: EMPTY })
-  const revision = await awaitTurn(parts, keys, prefix, place, signalOf(context))
+  const { place, revision } = await acquire(parts, context, { name, lease, value: null })
   return { header: parts.headers.of(revision), key: place.key }
 }
 

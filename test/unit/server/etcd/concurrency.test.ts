@@ -1,9 +1,15 @@
 /** Locks and elections, as clients of etcd use them. */
-import { afterEach, describe, expect, it, vi } from 'vitest'
+import { afterEach, describe, expect, it } from 'vitest'
+import {
+  AlarmRequest,
+  AlarmType,
+  RangeRequest,
+  RangeResponse,
+  TxnRequest,
+} from '../../../../src/gen/etcd/api/etcdserverpb/rpc.js'
 import type { LeaderResponse } from '../../../../src/gen/etcd/api/v3electionpb/v3election.js'
-import { CommandTag } from '../../../../src/machine/kv/commands.js'
-import { etcdElection, etcdLock } from '../../../../src/rpc/etcd-services.js'
-import { callerDisconnected } from '../../../../src/rpc/status.js'
+import { CommandTag, encodeCommand } from '../../../../src/machine/kv/commands.js'
+import { etcdElection, etcdKv, etcdLock } from '../../../../src/rpc/etcd-services.js'
 import { THIS_NODE } from '../../../../src/rpc/work-queue.js'
 import { b, command, put, t } from '../../machine/helpers.js'
 import { refusal } from './member.js'
@@ -49,7 +55,7 @@ describe('locks', () => {
     expect(third.ended()).toBe(false)
     await unlock(b('l/2'))
     const { key, header } = await third.promise
-    expect([t(key), header?.revision]).toEqual(['l/3', 6])
+    expect([t(key), header?.revision]).toEqual(['l/3', 7])
   })
 
   it('are acquired without a read if they are free', async () => {
@@ -134,6 +140,13 @@ describe('elections', () => {
     expect(wordOf(await leader())).toBe('b')
   })
 
+  it('keep the value of a leader that locks the same name', async () => {
+    await campaign('1', 'a')
+    await lock('e', '1')
+    expect((await leader()).kv).toMatchObject({ createRevision: 2, lease: '1' })
+    expect(wordOf(await leader())).toBe('a')
+  })
+
   it('accept proclamations only from the leader', async () => {
     const first = await campaign('1', 'a')
     const proclaim = (term: typeof first.leader, value: string) =>
@@ -176,35 +189,120 @@ describe('elections', () => {
 describe.each([
   ['Lock', etcdLock.lock],
   ['Campaign', etcdElection.campaign],
-])('a %s whose client disconnects during the commit', (_, method) => {
-  /** Returns whether the call's key still exists after the call has ended. */
-  async function leavesKey(lease: string): Promise<boolean> {
-    const { backend, routes, kv } = at.member
+])('a cancelled %s', (_, method) => {
+  const request = (lease: string) => ({ name: b('l'), lease, value: b('v') })
+  const queue = async () => {
+    const range = RangeRequest.encode({
+      ...RangeRequest.decode(b('')),
+      key: b('l/'),
+      rangeEnd: b('l0'),
+    }).finish()
+    const response = await at.channel.unary(etcdKv.range, range, TIMEOUT)
+    return RangeResponse.decode(response).kvs.map(({ key }) => t(key))
+  }
+  const waiters = (count: number) =>
+    expect.poll(() => at.member.hub.numbers.watchers, { interval: 2 }).toBe(2 * count)
+
+  /** Starts a call. `cancel` delays the call's cleanup, and returns a function that executes it. */
+  function start(lease: string) {
+    const callbacks: (() => void)[] = []
     const call = {
       ...THIS_NODE,
-      yieldTurn: async () => {
-        if (call.cancelled) throw callerDisconnected()
-      },
+      onCancelled: (callback: () => void) =>
+        call.cancelled ? callback() : callbacks.push(callback),
+      yieldTurn: async () => {},
     }
-    const { submit } = backend
-    vi.spyOn(backend, 'submit').mockImplementation((bytes, ...rest) => {
-      call.cancelled ||= bytes[0] === CommandTag.TXN
-      return submit(bytes, ...rest)
-    })
-    const route = routes.find((one) => one.method.path === method.path)
+    const route = at.member.routes.find((one) => one.method.path === method.path)
     if (route?.kind !== 'unary') throw new Error('no such route')
-    await refusal(route.handler({ name: b('l'), lease, value: b('v') }, call as never))
-    const last = kv.eventsSince(2, 99)?.at(-1)
-    expect(last?.key).toMatch(/^l\//)
-    return last?.deleted === false
+    const ended = refusal(route.handler(request(lease), call as never))
+    const cancel = async () => {
+      const { backend } = at.member
+      const { submit } = backend
+      call.cancelled = true
+      for (const callback of callbacks) callback()
+      const resume = await new Promise<() => void>((paused) => {
+        backend.submit = async (bytes, ...rest) => {
+          // Only the cleanup compares a mod revision.
+          const [compare] =
+            bytes[0] === CommandTag.TXN ? TxnRequest.decode(bytes.subarray(1)).compare : []
+          if (compare?.targetUnion?.$case === 'modRevision') {
+            backend.submit = submit
+            await new Promise<void>((resolve) => paused(resolve))
+          }
+          return submit(bytes, ...rest)
+        }
+      })
+      return async () => {
+        resume()
+        expect(await ended).toMatch(/^1 /)
+      }
+    }
+    return { ended, cancel }
   }
 
-  it('frees the lock if the server granted the lease', async () => {
-    expect(await leavesKey('0')).toBe(false)
+  it.each(['0', '1'])('releases a free lock with the lease %s', async (lease) => {
+    const cleanUp = await start(lease).cancel()
+    expect(await queue()).toHaveLength(1)
+    await cleanUp()
+    expect(await queue()).toEqual([])
   })
 
-  it('keeps a free lock for its own lease, with which a retry may hold it', async () => {
-    expect(await leavesKey('1')).toBe(true)
+  it('leaves the queue if its turn comes before its cleanup', async () => {
+    await lock('l', '2')
+    const call = start('1')
+    await waiters(1)
+    const cleanUp = await call.cancel()
+    await unlock(b('l/2'))
+    await cleanUp()
+    expect(await queue()).toEqual([])
+  })
+
+  it.each(['free', 'taken'])('keeps the key with which a retry holds a %s lock', async (state) => {
+    if (state === 'taken') await lock('l', '2')
+    const call = start('1')
+    if (state === 'taken') await waiters(1)
+    const cleanUp = await call.cancel()
+    await unlock(b('l/2'))
+    expect(await start('1').ended).toBe('null')
+    await cleanUp()
+    expect(await queue()).toEqual(['l/1'])
+  })
+
+  it('keeps the key with which an earlier call holds the lock', async () => {
+    await lock('l', '2')
+    const [earlier, later] = [start('1'), start('1')]
+    await waiters(2)
+    const cleanUp = await later.cancel()
+    await unlock(b('l/2'))
+    expect(await earlier.ended).toBe('null')
+    await cleanUp()
+    expect(await queue()).toEqual(['l/1'])
+  })
+
+  it('leaves its position to a retry, which leaves the queue if it is cancelled too', async () => {
+    await lock('l', '2')
+    const cleanUp = await start('1').cancel()
+    const retry = start('1')
+    await waiters(1)
+    await cleanUp()
+    expect(await queue()).toEqual(['l/1', 'l/2'])
+    await (await retry.cancel())()
+    expect(await queue()).toEqual(['l/2'])
+  })
+
+  it('leaves the queue of a full store', async () => {
+    await lock('l', '2')
+    const call = start('1')
+    await waiters(1)
+    const alarm = AlarmRequest.encode({
+      action: 1,
+      memberID: '1',
+      alarm: AlarmType.NOSPACE,
+    }).finish()
+    at.member.apply(encodeCommand(CommandTag.ALARM, alarm))
+    expect(await start('1').ended).toMatch(/space exceeded/)
+    await (await call.cancel())()
+    expect(await queue()).toEqual(['l/2'])
   })
 })
 
