@@ -31,6 +31,13 @@ export const BUGS: Bugs = {
       },
     },
   },
+  'client-releases-the-next-holder': {
+    file: 'client/etcd/wait-queue.ts',
+    find: ' || isPassedOn()) return',
+    replace: ') return',
+    why: 'A repeated release deletes the key of the next holder with the same lease (this happened).',
+    caughtBy: { test: { file: 'client/late-writes.test.ts', title: 'a repeated release' } },
+  },
   'client-repeats-what-is-exhausted': {
     file: 'client/verdict.ts',
     find: "return REJECTIONS.has(code) ? 'Rejected' : null",

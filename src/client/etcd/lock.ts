@@ -88,7 +88,7 @@ async function enter(
       // Join again to find our position: an attempt whose response was lost may have created it.
       if (line !== null) {
         place ??= await joinQueue(calls, line)
-        await leaveQueue(calls, place)
+        await leaveQueue(calls, place, turn.isPassedOn)
       }
       turn.close()
     } finally {

@@ -119,8 +119,18 @@ export async function writeQueueKey(
   }
 }
 
-/** Deletes a waiter's key and its guard key. A key that was re-created since is left alone. */
-export async function leaveQueue(calls: Calls, place: QueuePosition): Promise<void> {
+/**
+ * Deletes a waiter's key and its guard key. A key that was re-created since is left alone. So is one
+ * that was rewritten, once `isPassedOn` reports a later acquisition with the same lease. Otherwise:
+ * 1. A release fails. The caller retries it, and that request is delayed.
+ * 2. The next acquisition rewrites the key, and holds the lock.
+ * 3. The release finds the new mod revision, and deletes the key.
+ */
+export async function leaveQueue(
+  calls: Calls,
+  place: QueuePosition,
+  isPassedOn: () => boolean,
+): Promise<void> {
   const ticket = place.ticket === null ? [] : [op.delete(place.ticket.key)]
   for (;;) {
     const response = await txn(calls)
@@ -129,7 +139,7 @@ export async function leaveQueue(calls: Calls, place: QueuePosition): Promise<vo
       .failure(op.get(place.key), ...ticket)
       .commit()
     const [kv] = response.succeeded ? [] : (rangeOf(response)?.kvs ?? [])
-    if (kv?.createRevision !== place.revision) return
+    if (kv?.createRevision !== place.revision || isPassedOn()) return
     place.written = kv.modRevision
   }
 }

@@ -1,7 +1,8 @@
 /** Writes that are executed after the client has given up. */
-import { afterEach, expect, it } from 'vitest'
+import { afterEach, expect, it, vi } from 'vitest'
 import { EtcdClient, op } from '../../../src/client/index.js'
 import { encodePut, putRequest } from '../../../src/client/kv.js'
+import { Code, RpcError } from '../../../src/rpc/status.js'
 import { Member } from '../server/etcd/member.js'
 
 const ends: (() => unknown)[] = []
@@ -16,6 +17,7 @@ async function slowMember() {
   const state = { isMute: false, asked: 0 }
   let delayed: string | null = null
   let late: () => unknown = () => {}
+  let onDelayed = () => {}
   for (const [i, route] of member.routes.entries()) {
     if (route.kind !== 'unary' || !route.method.path.endsWith('KV/Txn')) continue
     const { handler } = route
@@ -26,6 +28,7 @@ async function slowMember() {
         return handler(request, context)
       delayed = null
       late = () => handler(request, context)
+      onDelayed()
       return new Promise(() => {})
     }
     member.routes[i] = { ...route, handler: slow }
@@ -36,8 +39,11 @@ async function slowMember() {
   ends.push(close, () => client.close())
   const delayNext = (key: string) => {
     delayed = key
+    return new Promise<void>((resolve) => {
+      onDelayed = resolve
+    })
   }
-  return { client, state, delayNext, deliver: () => late() }
+  return { client, member, state, delayNext, deliver: () => late() }
 }
 
 it('a late request does not take a released lock again', async () => {
@@ -68,6 +74,22 @@ it('a lock whose release failed can be acquired again with the same lease', {
   expect(await held()).toBe(1)
   await again.release()
   expect(await held()).toBe(0)
+})
+
+it('a repeated release does not delete the key of the next holder with the same lease', async () => {
+  const { client, member, delayNext, deliver } = await slowMember()
+  const lease = await client.lease(60)
+  const lock = await client.lock('jobs', { lease })
+  vi.spyOn(member.backend, 'submit').mockRejectedValueOnce(
+    new RpcError(Code.PERMISSION_DENIED, 'denied'),
+  )
+  await expect(lock.release()).rejects.toMatchObject({ kind: 'NotPermitted' })
+  const delayed = delayNext('jobs/')
+  const releasing = lock.release()
+  await delayed
+  const next = await client.lock('jobs', { lease })
+  await Promise.all([releasing, deliver()])
+  expect(await client.get(next.key)).not.toBeNull()
 })
 
 it('a failed release can be repeated, also after another request gave up', async () => {
