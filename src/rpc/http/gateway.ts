@@ -7,11 +7,19 @@ import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http
 import { setImmediate as turn } from 'node:timers/promises'
 import { ByteBudget } from '../byte-budget.js'
 import { type CallTally, CLIENT_VERSION } from '../call-tally.js'
+import { etcdKv } from '../etcd-services.js'
 import { FairScheduler } from '../fair-scheduler.js'
 import { JSON_LIMITS, type JsonLimits, jsonWorkLimits } from '../limits.js'
 import { isEndless } from '../methods.js'
 import { STOPPING_EVENT } from '../port.js'
-import { answerNotBuffered, Code, callerDisconnected, RpcError, serverStopped } from '../status.js'
+import {
+  ANSWER_NOT_BUFFERED,
+  answerNotBuffered,
+  Code,
+  callerDisconnected,
+  RpcError,
+  serverStopped,
+} from '../status.js'
 import type { Codec, Route } from '../types.js'
 import { WorkQueue } from '../work-queue.js'
 import { etcdBindings } from './bindings.js'
@@ -176,6 +184,7 @@ async function answer(
   const { path } = route.method
   const { tally } = options
   let answered = false
+  let hasResult = false
   const fail = (error: RpcError): void => {
     if (answered) return
     answered = true
@@ -187,6 +196,7 @@ async function answer(
   try {
     tally?.received(path, bytes.length)
     const encoded = route.method.response.encode(await route.handler(decode(route, bytes), context))
+    hasResult = true
     if (answered) return
     const text = await textOf(encoded, json, options, { context, response })
     if (answered) return
@@ -196,8 +206,18 @@ async function answer(
     sendJson(response, 200, text)
   } catch (thrown) {
     const error = known(thrown, route, options)
-    fail(context.remainingMs() > 0 ? error : deadlineExceeded())
+    if (context.remainingMs() <= 0) return fail(deadlineExceeded())
+    fail(hasResult || error.message === ANSWER_NOT_BUFFERED ? afterExecution(error, path) : error)
   }
+}
+
+/**
+ * Returns the error for a call that was executed, but whose response cannot be sent. HTTP clients
+ * take 429 for a rejection and resend the request, which is safe for a Range but not for a write.
+ */
+function afterExecution(error: RpcError, path: string): RpcError {
+  if (error.code !== Code.RESOURCE_EXHAUSTED || path === etcdKv.range.path) return error
+  return new RpcError(Code.UNKNOWN, error.message)
 }
 
 /** Converts a response to JSON, and charges it to the budget until sent. Throws RpcError. */

@@ -1,14 +1,15 @@
 /** A call that has written something never reports that it had no effect. */
-import { expect, it, vi } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { verdictOfError } from '../../../../src/client/verdict.js'
 import { CompactionRequest } from '../../../../src/gen/etcd/api/etcdserverpb/rpc.js'
 import { AUTH_ERRORS } from '../../../../src/machine/auth/errors.js'
 import { etcdElection, etcdKv, etcdLock } from '../../../../src/rpc/etcd-services.js'
+import { answerNotBuffered } from '../../../../src/rpc/status.js'
 import { THIS_NODE } from '../../../../src/rpc/work-queue.js'
-import { authError, notServing } from '../../../../src/server/etcd/errors.js'
+import { authError, etcdError, notServing } from '../../../../src/server/etcd/errors.js'
 import { kvRoutes } from '../../../../src/server/etcd/kv-service.js'
-import { b, command } from '../../machine/helpers.js'
-import { servedMember } from './served.js'
+import { b, command, put } from '../../machine/helpers.js'
+import { memberOverHttp1, servedMember } from './served.js'
 
 const at = servedMember((member) => member.apply(command.grant('1', 60)))
 
@@ -54,6 +55,37 @@ it.for(CALLS)('%s is indeterminate if it has a key and its token expires', async
   const expired = authError(AUTH_ERRORS.invalidToken)
   vi.spyOn(at.member.backend, 'read').mockRejectedValue(expired)
   expect(await join(method, '1')).toBe('Indeterminate')
+})
+
+describe('a response that cannot be sent as JSON', () => {
+  const http = memberOverHttp1({ unreadJsonBytesMax: 1_024 })
+  const all = { key: btoa('k'), range_end: btoa('l'), prev_kv: true }
+  const post = async (path, body) => {
+    const url = `http://127.0.0.1:${http.port}/v3/kv/${path}`
+    const response = await fetch(url, { method: 'POST', body: JSON.stringify(body) })
+    return { status: response.status, ...(await response.json()) }
+  }
+
+  it.for([
+    ['is too large', 33, 2 ** 20, /was executed.*too large for JSON/],
+    ['exceeds the budget', 1, 2_048, /may have been executed/],
+  ])('because it %s gets 429 only for a Range', async ([, keys, bytes, text]) => {
+    const value = Buffer.alloc(bytes)
+    for (let i = 0; i < keys; i++)
+      http.member.apply(command.put({ ...put({ key: `k${i}` }), value }))
+    const message = expect.stringMatching(text)
+    expect(await post('range', all)).toMatchObject({ status: 429, code: 8, message })
+    expect(await post('deleterange', all)).toMatchObject({ status: 500, code: 2, message })
+    expect(await post('range', all)).toEqual({ status: 200, header: expect.anything() })
+  })
+
+  it.for([
+    [500, answerNotBuffered()],
+    [429, etcdError({ type: 'Overloaded', reason: 'busy' })],
+  ])('gets %i if the handler fails with %s', async ([status, error]) => {
+    vi.spyOn(http.member.backend, 'submit').mockRejectedValue(error)
+    expect(await post('deleterange', all)).toMatchObject({ status, message: error.message })
+  })
 })
 
 it('a physical compaction is indeterminate if the node stops during its cleanup', async () => {
