@@ -5,6 +5,7 @@
 import { statSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { clusterIdOf } from '../../crypto/cluster-id.js'
+import { AlarmType } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { alarmName } from '../../machine/kv/alarms.js'
 import type { InitialMember } from '../../node/config.js'
 import { shellQuote } from '../../node/directory/etcd-directory.js'
@@ -57,6 +58,7 @@ export async function takeOver(
     )
   const data = await readEtcdDirectory(from, walDir === undefined ? {} : { walDir })
   describe(data)
+  requireNotCorrupt(data, from)
   await checkTakeOver(data.store, dataDir)
 
   const own = data.members.get(data.log.memberId)
@@ -90,6 +92,20 @@ async function undoTakeOver(dataDir: string): Promise<void> {
   const aside = await setOwnFilesAside(dataDir)
   if (aside === null) print(`${dataDir} has no files of Quorate.`)
   else print(`Moved Quorate's files to ${aside}. etcd has none of the writes to Quorate.`)
+}
+
+/**
+ * Rejects a member that etcd suspects of corruption, because all members would copy its data. An
+ * alarm with the member id 0 does not say which member differs.
+ */
+function requireNotCorrupt({ alarms, log }: EtcdData, dir: string): void {
+  const suspects = alarms
+    .filter(({ alarm }) => alarm === AlarmType.CORRUPT)
+    .map(({ memberID }) => BigInt(memberID).toString(16))
+  if (!suspects.includes(log.memberId) && !suspects.includes('0')) return
+  throw dataRefused(
+    `${dir}: etcd's CORRUPT alarm may concern this member. Take over a voter that the alarm does not name; or start etcd, find an intact member with \`etcdctl endpoint hashkv --cluster\`, run \`etcdctl alarm disarm\`, and take over that member`,
+  )
 }
 
 function describe({ store, members, alarms, log }: EtcdData): void {

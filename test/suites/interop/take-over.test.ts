@@ -132,6 +132,30 @@ it('writes that only the log of a crashed etcd has are taken over', async () => 
   expect([code, stderr]).toEqual([7, expect.stringMatching(/log is damaged .* another member/)])
 })
 
+it('a member is not taken over while a CORRUPT alarm may concern it', async () => {
+  const node = (await stoppedCluster({ nodes: 1 })).node('n1')
+  const dryRunAfter = async (change: () => Promise<unknown>) => {
+    const etcd = node.start({ program: 'etcd' })
+    await ctl(node, 'get', 'a')
+    await change()
+    await etcd.stop('SIGTERM')
+    return (await takeOver(node.dataDir, '--dry-run')).stderr
+  }
+  const post = async (path: string, body: object) => {
+    const request = { method: 'POST', body: JSON.stringify(body) }
+    return (await fetch(`${node.clientUrl}/v3/maintenance/${path}`, request)).json()
+  }
+  const raise = async (memberID: string) => {
+    await ctl(node, 'alarm', 'disarm')
+    await post('alarm', { action: 'ACTIVATE', alarm: 'CORRUPT', memberID })
+  }
+  const raiseOwn = async () => raise((await post('status', {})).header.member_id)
+  expect(await dryRunAfter(raiseOwn)).toMatch(/CORRUPT alarm may concern/)
+  expect(await dryRunAfter(() => raise('7'))).toMatch(/CORRUPT of member 7 is not taken over\n$/)
+  expect(await dryRunAfter(() => raise('0'))).toMatch(/CORRUPT alarm may concern/)
+  expect(await dryRunAfter(() => ctl(node, 'alarm', 'disarm'))).toBe('')
+})
+
 it('other files stay, on the way there and back, and the dry run refuses what the real one does', async () => {
   const node = (await stoppedCluster({ nodes: 1 })).node('n1')
   const path = (name: string) => join(node.dataDir, name)
