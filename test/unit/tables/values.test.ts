@@ -1,9 +1,10 @@
 /** A row keeps its values: between reads, when it is written back, and across releases of a schema. */
 import { randomUUID } from 'node:crypto'
 import fc from 'fast-check'
+import * as v from 'valibot'
 import { describe, expect, it } from 'vitest'
 import { z } from 'zod'
-import { queue, table, testTables } from '../../../src/tables/index.js'
+import { queue, type Schema, table, testTables } from '../../../src/tables/index.js'
 import { SharedStore, warnings } from './support.js'
 
 const AT = new Date('2030-01-01T00:00:00.000Z')
@@ -49,6 +50,82 @@ describe('the output of a schema', () => {
     for (const key of ['a', 'b', 'a']) await db.write(({ rows }) => rows.set(key, '7'))
     expect(await db.read(({ rows }) => rows.get('a'))).toBe(output)
     expect(warned).toEqual([[expect.stringMatching('rows stores the input'), 'QuorateWarning']])
+  })
+})
+
+describe('a stored input', () => {
+  const split = (text: string) => text.split(',')
+  const tags = z.string().transform(split)
+  const rawOf = async (schema: Schema<unknown>, value: object) => {
+    warnings()
+    const db = testTables({ rows: table(schema) })
+    await db.write(({ rows }) => rows.set('k', value))
+    return db.read(({ rows }) => rows.raw.get('k'))
+  }
+
+  it.each<[string, Schema<unknown>]>([
+    ['zod', z.object({ id: z.string().default(randomUUID), items: z.array(z.object({ tags })) })],
+    [
+      'valibot',
+      v.object({
+        id: v.optional(v.string(), () => randomUUID()),
+        items: v.array(v.object({ tags: v.pipe(v.string(), v.transform(split)) })),
+      }),
+    ],
+  ])('lacks the fields that %s strips, after set, update and add', async (_name, schema) => {
+    warnings()
+    const store = new SharedStore()
+    const db = store.open({ rows: table(schema), jobs: queue(schema) })
+    const body = { items: [{ tags: 'a,b', isAdmin: true }], login: { password: 'secret' } }
+    await db.write(async ({ rows, jobs }) => {
+      rows.set('set', body)
+      rows.set('updated', { items: [] })
+      await rows.update('updated', body as never)
+      jobs.add(body, { id: 'j' })
+    })
+    const stored = await store.dump()
+    for (const key of ['rows/set', 'rows/updated', 'jobs/j']) {
+      const { row, data = row } = JSON.parse(stored[key]!)
+      expect(data).toEqual({ id: expect.any(String), items: [{ tags: 'a,b' }] })
+    }
+  })
+
+  it('keeps the fields of another release in an update', async () => {
+    warnings()
+    const store = new SharedStore()
+    const newer = { tags: 'a', more: 1, home: { city: 'x', zip: 1 } }
+    await store.open({ rows: table() }).write(({ rows }) => rows.set('k', newer))
+    const db = store.open({ rows: table(z.object({ tags, home: z.object({ city: z.string() }) })) })
+    const fields = { home: { city: 'y' }, password: 'secret' }
+    await db.write(({ rows }) => rows.update('k', fields))
+    const raw = await db.read(({ rows }) => rows.raw.get('k'))
+    expect(raw).toEqual({ ...newer, home: { city: 'y', zip: 1 } })
+  })
+
+  class Lazy {
+    readonly #row: { until: number }
+    constructor(row: { until: number }) {
+      this.#row = row
+    }
+    get until(): number {
+      return this.#row.until
+    }
+  }
+  it.each<[string, Parameters<z.ZodAny['transform']>[0]]>([
+    ['matters only later', (row) => ({ expired: Date.now() > row.until })],
+    ['matters by its presence', (row) => ({ expires: 'until' in row })],
+    ['an instance reads later', (row) => new Lazy(row)],
+    ['a function reads later', (row) => ({ end: () => row.until })],
+  ])('keeps a field that %s', async (_name, transform) => {
+    const schema = z.any().refine((row) => row.tags === 'a')
+    const value = { tags: 'a', until: 8e15 }
+    expect(await rawOf(schema.transform(transform), value)).toMatchObject(value)
+  })
+
+  it('keeps what the schema passes through, beside a field that it strips', async () => {
+    const value = { tags: 'a', meta: { b: { c: 1 } } }
+    const schema = z.object({ tags, meta: z.unknown() })
+    expect(await rawOf(schema, { ...value, password: 'secret' })).toEqual(value)
   })
 })
 
