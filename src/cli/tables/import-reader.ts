@@ -17,12 +17,7 @@ import {
   LineError,
   type Position,
 } from '../../tables/tools/import.js'
-import {
-  type KeySamples,
-  keyMismatchOf,
-  SEEN_KEYS_MAX,
-  SeenKeys,
-} from '../../tables/tools/import-keys.js'
+import { type KeySamples, keyMismatchOf, SeenKeys } from '../../tables/tools/import-keys.js'
 import { usageError } from '../errors.js'
 import { decodeChunks, linesOf, parseJson } from './input.js'
 import { objectsOf } from './objects.js'
@@ -114,10 +109,6 @@ export class ImportReader {
     const earlier = this.#seen.add(path, position)
     if (earlier !== null)
       throw invalid(`the key is repeated: ${formatPosition(earlier)} has it too`)
-    if (this.count === SEEN_KEYS_MAX)
-      warn(
-        `duplicates among the keys after ${formatPosition(position)} are not detected: the last row with a key wins`,
-      )
   }
 }
 

@@ -7,11 +7,8 @@ import type { Inspector } from './inspector.js'
 const [HASH_WORDS, SLOT_WORDS] = [3, 5]
 const FIRST_SLOTS = 1_024
 const LOAD_MAX = 0.75
-/**
- * The most keys that are remembered to detect duplicates (160 MiB). Further keys are checked
- * against the remembered ones, but not against each other.
- */
-export const SEEN_KEYS_MAX = 6_000_000
+/** The most keys in one import of plain objects. Detecting their duplicates takes 2.5 GiB. */
+const SEEN_KEYS_MAX = 100_000_000
 
 export interface ObjectPosition {
   readonly line: number
@@ -23,15 +20,26 @@ export interface ObjectPosition {
 export class SeenKeys {
   #words = new Uint32Array(FIRST_SLOTS * SLOT_WORDS)
   #size = 0
+  readonly #keysMax: number
 
-  /** Records a key. Returns the position in the input at which it occurred before, or null. */
+  constructor(keysMax: number = SEEN_KEYS_MAX) {
+    this.#keysMax = keysMax
+  }
+
+  /**
+   * Records a key. Returns the position in the input at which it occurred before, or null. Throws at
+   * the limit, because an unchecked row could overwrite another.
+   */
   add(path: string, position: ObjectPosition): ObjectPosition | null {
     const digest = createHash('sha256').update(path, 'latin1').digest()
     const hash = [digest.readUInt32LE(0), digest.readUInt32LE(4), digest.readUInt32LE(8)]
     const at = this.#slotOf(hash)
     const [line = 0, object = 0] = [this.#words[at + HASH_WORDS], this.#words[at + HASH_WORDS + 1]]
     if (line > 0) return { line, object }
-    if (this.#size === SEEN_KEYS_MAX) return null
+    if (this.#size === this.#keysMax)
+      throw new Error(
+        `only ${this.#keysMax.toLocaleString('en')} keys can be checked for duplicates: split the input by key`,
+      )
     this.#words.set([...hash, position.line, position.object], at)
     if (++this.#size * SLOT_WORDS > LOAD_MAX * this.#words.length) this.#grow()
     return null

@@ -4,6 +4,7 @@ import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { ImportReader, type ReaderOptions } from '../../../src/cli/tables/import-reader.js'
 import { keyOf } from '../../../src/tables/format/paths.js'
+import { SeenKeys } from '../../../src/tables/tools/import-keys.js'
 
 const ROWS = [
   { id: 1, name: 'Zoë "}\\', score: 0.1 },
@@ -130,4 +131,11 @@ it.each([
 
 it.each(['users', undefined])('rejects a blank file for the table %s', async (table) => {
   await expect(read('\ufeff \r\n', 1, { table })).rejects.toThrow('it is empty')
+})
+
+it('rejects a key that it cannot remember, instead of missing its duplicates', () => {
+  const seen = new SeenKeys(2)
+  const add = (key: string, line: number) => seen.add(key, { line, object: 1 })
+  expect([add('a', 1), add('b', 2), add('b', 3)]).toEqual([null, null, { line: 2, object: 1 }])
+  expect(() => add('c', 4)).toThrow('only 2 keys can be checked')
 })
