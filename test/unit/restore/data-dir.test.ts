@@ -4,8 +4,9 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { importStore } from '../../../src/machine/backup/import.js'
 import { KvMachine } from '../../../src/machine/kv/kv-machine.js'
+import { realDisk } from '../../../src/node/host/disk.js'
 import { openBackup } from '../../../src/node/restore/backup-file.js'
-import { writeRestored } from '../../../src/node/restore/data-dir.js'
+import { writeDirectoryFiles, writeRestored } from '../../../src/node/restore/data-dir.js'
 import { backupOf, readerOf } from '../backup/helpers.js'
 import { speak } from '../machine/helpers.js'
 
@@ -53,6 +54,18 @@ describe('the data directory of a restored member', () => {
 
   test('has another uid if it is restored from another file', async () => {
     expect(await restore('b1', 'other')).not.toBe(await restore('b2'))
+  })
+
+  test('is named in the error if the disk is full', async () => {
+    const dataDir = join(dir, 'full')
+    const files: typeof realDisk.files = Object.create(realDisk.files)
+    files.open = (path, _mode, done) =>
+      setImmediate(done, { code: 'ENOSPC', operation: 'open', path, message: 'ENOSPC' }, null)
+    const owner = { clusterId: 'c', nodeId: 'n1', protocol: 'raft' } as const
+    const target = { dataDir, owner, members: MEMBERS }
+    const store = importStore(readerOf(fileOf('v')))
+    const written = writeDirectoryFiles(store, target, dataDir, { ...realDisk, files })
+    await expect(written).rejects.toThrow(join(dataDir, 'snap'))
   })
 
   test('is never written over another one, or over the rest of an interrupted attempt', async () => {
