@@ -1,6 +1,10 @@
 # Written by `node scripts/chart.mjs` from deploy/helm/quorate.
-# Three members behind the Service `quorate`, with insecure=true: every pod that reaches it can read and write all
-# keys. For TLS, render the chart yourself, as docs/helm.md describes.
+# Three members behind the Service `quorate`, without TLS: every pod that reaches it can read and write all keys.
+# For TLS, render the chart yourself, as docs/helm.md describes. Otherwise no pod starts until you accept that risk:
+#
+#   kubectl create configmap quorate-insecure --from-literal=accept=true
+#
+# To install it:
 #
 #   kubectl create secret generic quorate-cluster --from-literal=secret="$(openssl rand -hex 32)"
 #   kubectl apply --filename deploy/kubernetes.yaml
@@ -124,7 +128,7 @@ spec:
             - { name: QUORATE_COMPACT_WHEN_FULL, value: "true" }
             - { name: QUORATE_DATA_DIR, value: "/data/quorate" }
             - { name: QUORATE_HOST_WHITELIST, value: "quorate,quorate.$(NAMESPACE),quorate.$(NAMESPACE).svc,quorate.$(NAMESPACE).svc.cluster.local,quorate-peers,quorate-peers.$(NAMESPACE),quorate-peers.$(NAMESPACE).svc,quorate-peers.$(NAMESPACE).svc.cluster.local,$(QUORATE_NAME).quorate-peers,$(QUORATE_NAME).quorate-peers.$(NAMESPACE),$(QUORATE_NAME).quorate-peers.$(NAMESPACE).svc,$(QUORATE_NAME).quorate-peers.$(NAMESPACE).svc.cluster.local" }
-            - { name: QUORATE_INSECURE, value: "true" }
+            - { name: QUORATE_INSECURE, valueFrom: { configMapKeyRef: { name: quorate-insecure, key: accept } } }
             - { name: QUORATE_LISTEN_CLIENT_URLS, value: "http://[::]:2379" }
             - { name: QUORATE_LISTEN_METRICS_URLS, value: "http://[::]:2381" }
             - { name: QUORATE_LISTEN_PEER_URLS, value: "http://[::]:2380" }

@@ -6,8 +6,12 @@ import { onPath } from './on-path.mjs'
 
 const CHART = 'deploy/helm/quorate'
 const HEADER = `# Written by \`node scripts/chart.mjs\` from ${CHART}.
-# Three members behind the Service \`quorate\`, with insecure=true: every pod that reaches it can read and write all
-# keys. For TLS, render the chart yourself, as docs/helm.md describes.
+# Three members behind the Service \`quorate\`, without TLS: every pod that reaches it can read and write all keys.
+# For TLS, render the chart yourself, as docs/helm.md describes. Otherwise no pod starts until you accept that risk:
+#
+#   kubectl create configmap quorate-insecure --from-literal=accept=true
+#
+# To install it:
 #
 #   kubectl create secret generic quorate-cluster --from-literal=secret="$(openssl rand -hex 32)"
 #   kubectl apply --filename deploy/kubernetes.yaml
@@ -17,12 +21,20 @@ const HEADER = `# Written by \`node scripts/chart.mjs\` from ${CHART}.
 #
 # Before you apply this over a running cluster, read docs/upgrades.md.
 `
+const INSECURE = 'name: QUORATE_INSECURE, value: "true"'
+// The user accepts the open port, not this file. The reference is required, so a waiting pod names the ConfigMap.
+const IF_ACCEPTED =
+  'name: QUORATE_INSECURE, valueFrom: { configMapKeyRef: { name: quorate-insecure, key: accept } }'
 
 function manifest() {
   const args = ['template', 'quorate', CHART, '--set', 'hooks=false,insecure=true']
   args.push('--set', 'compaction.retention=5m,compaction.whenFull=true')
   // Versions of helm differ in their empty lines.
-  return HEADER + execFileSync('helm', args, { encoding: 'utf8' }).replace(/^(# Source.*)?\n/gm, '')
+  const rendered = execFileSync('helm', args, { encoding: 'utf8' }).replace(
+    /^(# Source.*)?\n/gm,
+    '',
+  )
+  return HEADER + rendered.replace(INSECURE, IF_ACCEPTED)
 }
 
 function write(path, text) {

@@ -1,13 +1,14 @@
-/** What can be checked of the image and of deploy/compose.yaml without running them (test/suites/deploy). */
+/** What can be checked of the image, the Compose file and the manifest without running them. */
 import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
-import { parse } from 'yaml'
+import { parse, parseAllDocuments } from 'yaml'
 import { toServeConfig } from '../../../src/cli/serve/config.js'
 import { merge, sourcesOf } from '../../../src/cli/serve/written.js'
 import { allowedCallersOf } from '../../../src/node/ports/http.js'
 
 interface Service {
   readonly build?: object
+  readonly ports?: readonly string[]
   readonly environment: Readonly<Record<string, string | null>>
 }
 
@@ -30,4 +31,18 @@ it.each(services)('%s answers under its name, and compacts', (name, { environmen
   )
   expect(allowedCallersOf(node).hosts).toContain(name)
   expect(node.limits.autoCompaction).not.toBeNull()
+})
+
+it('publishes the ports of the Compose file only on loopback', () => {
+  expect(services.flatMap(([, { ports = [] }]) => ports)).toEqual(['127.0.0.1:2379:2379'])
+})
+
+it('opens the port of the plain manifest only if its user accepts that', () => {
+  const text = read('deploy/kubernetes.yaml')
+  const objects = parseAllDocuments(text).map((document) => document.toJS())
+  const [{ env }] = objects.find(({ kind }) => kind === 'StatefulSet').spec.template.spec.containers
+  const { valueFrom } = env.find(({ name }: { name: string }) => name === 'QUORATE_INSECURE')
+  expect(valueFrom).toEqual({ configMapKeyRef: { name: 'quorate-insecure', key: 'accept' } })
+  expect(objects.map(({ metadata }) => metadata.name)).not.toContain('quorate-insecure')
+  expect(text).toContain('kubectl create configmap quorate-insecure --from-literal=accept=true')
 })

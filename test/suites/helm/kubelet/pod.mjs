@@ -166,7 +166,10 @@ export class Pod {
     if (image === undefined) throw new Error(`there is no image ${spec.image}`)
     for (const field of ['lifecycle', 'restartPolicy'])
       if (field in spec) throw new Error(`the stand-in has no ${field} of a container`)
-    const variables = await environmentOf(api, this.object, spec)
+    const variables = await environmentOf(api, this.object, spec).catch((error) => {
+      this.#update(spec, { state: { waiting: { message: error.message } } })
+      throw error
+    })
     this.#note(`${spec.name} starts from ${spec.image} at ${this.#sandbox.network.address}`)
     return startContainer({
       pod: this.object,
