@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, it, onTestFinished } from 'vitest'
 import { SILENT } from '../../src/base/log.js'
 import { runHere } from '../unit/cli/run.js'
-import { testCluster } from './support/cluster.js'
+import { quorate, testCluster } from './support/cluster.js'
 import { embedded, POLL } from './support/embedded-nodes.js'
 
 const NAMES = ['n1', 'n2', 'n3']
@@ -44,6 +44,42 @@ it('a root password turns prepared users on, unless it may have been ignored bef
   await node.restart(withPassword)
   expect(await run('get key')).toMatchObject({ code: 6 })
   expect(await run('status --check --user root:secret')).toMatchObject({ code: 0 })
+})
+
+it('a port that only the root password protects never serves an open store after a start', async () => {
+  const cluster = await testCluster({ nodes: 1, tls: true })
+  onTestFinished(() => cluster.close())
+  const node = cluster.node('n1')
+  const url = `https://${node.endpoint.replace('https://', '')}`
+  const run = (line: string) =>
+    runHere([...line.split(' '), '--endpoints', url, '--cacert', String(cluster.tls?.caFile)])
+  const file = join(cluster.root, 'password')
+  writeFileSync(file, 'secret\n', { mode: 0o600 })
+  const flags = [
+    ...['--initial-root-password-file', file, '--trusted-ca-file=', '--client-cert-auth=false'],
+    ...[
+      '--listen-client-urls',
+      url.replace('127.0.0.1', '0.0.0.0'),
+      '--advertise-client-urls',
+      url,
+    ],
+  ]
+  await node.restart({ flags })
+  expect(await run('auth disable --user root:secret')).toMatchObject({ code: 0 })
+  expect(await run('put key value')).toMatchObject({ code: 0 })
+
+  await node.stop('SIGTERM')
+  const refused = await quorate(['serve', ...node.flags, ...flags])
+  expect(refused).toMatchObject({
+    code: 2,
+    stderr: expect.stringContaining('Start with --insecure'),
+  })
+
+  await node.restart({ flags: [...flags, '--insecure'] })
+  expect(await run('auth enable')).toMatchObject({ code: 0 })
+  await node.restart({ flags })
+  expect(await run('get key')).toMatchObject({ code: 6 })
+  expect(await run('get key --user root:secret')).toMatchObject({ code: 0 })
 })
 
 it('status, warnings and metrics report full disks, and the lead stays', {
