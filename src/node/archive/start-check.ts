@@ -11,6 +11,7 @@ import { messageOf } from '../../base/error-code.js'
 import type { CoreStatus } from '../../consensus/contract.js'
 import { dataRefused } from '../../replica/errors.js'
 import type { ArchiveConfig } from '../config.js'
+import { readArchiveRecord } from '../data/archive-record.js'
 import { readLimits } from '../data/recorded-limits.js'
 import type { Node } from '../node.js'
 import { memberDigests } from './ancestry.js'
@@ -33,7 +34,9 @@ export async function refuseIfBehindArchive(
   const isSoleVoter = [...voters, ...votersOutgoing].every((id) => id === node.name)
   if (!isSoleVoter || voters.length === 0) return
   data.ownBranches.load()
-  if (startsNewCluster(node, core)) return
+  if (overridesArchive(node, core, location.url)) return data.archiveRecord.setMayFork(true)
+  // The first run of an empty or restored directory may fork the archive too.
+  if (config.hasFormed !== true || isJustRestored(node)) return
   const state: WriterState = {
     members: memberDigests(members),
     // A sole voter commits its whole log.
@@ -62,17 +65,25 @@ export async function refuseIfBehindArchive(
 }
 
 /**
- * True for the first run of an empty, restored or forced directory. The operator has just chosen
- * that state, and the node may fork the archive.
+ * True if the operator has chosen this state over the archive's, by forcing a cluster or restoring
+ * a file. The choice holds until the archive has that state, or a restart would be refused:
+ * 1. The node starts and serves, but the bucket is down or the first backup is slow.
+ * 2. The operator restarts it, to remove the flag that forced or restored it.
  */
-function startsNewCluster({ config, dataDir, data, host }: Node, core: CoreStatus): boolean {
-  const { restoredFrom, newCluster } = dataDir.identity
+function overridesArchive(node: Node, core: CoreStatus, url: string): boolean {
+  const { config, dataDir, host } = node
+  const { newCluster, archiveOrigin } = dataDir.identity
   // `--force-new-cluster` appends a configuration, and each election appends an entry after it.
-  const isForced = newCluster !== undefined && core.configuredAt === core.lastIndex
+  if (newCluster !== undefined && core.configuredAt === core.lastIndex) return true
+  if (isJustRestored(node)) return archiveOrigin === undefined
+  const recorded = readArchiveRecord(config.dataDir, host.disk)
+  return recorded?.url === url && recorded.mayFork === true
+}
+
+function isJustRestored({ config, dataDir, data, host }: Node): boolean {
   // Each run records its limits, except that of a command with `--data-dir`.
   const hasRun = readLimits(config.dataDir, host.disk) !== undefined || !data.ownBranches.isEmpty
-  const isRestored = restoredFrom !== undefined && !hasRun
-  return isForced || isRestored || config.hasFormed !== true
+  return dataDir.identity.restoredFrom !== undefined && !hasRun
 }
 
 /** Returns the archive's histories if the store can continue none of them, and otherwise none. */

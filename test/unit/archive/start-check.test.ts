@@ -33,6 +33,22 @@ async function overtaken() {
   return { archive, own, old, next }
 }
 
+/** Runs a node once while the archive rejects every call of this method, and puts the key. */
+async function runInOutage(
+  options: Partial<SoleNodeOptions>,
+  method: 'list' | 'put',
+  key: string,
+): Promise<void> {
+  const failing = vi.spyOn(Folder.prototype, method).mockImplementation(() => {
+    throw new ObjectError('archive', { why: 'denied', next: 'allow it', isPermanent: true })
+  })
+  await run(options, key).finally(() => failing.mockRestore())
+}
+
+function firstBackupIn(archive: string): string {
+  return join(archive, 'backups', readdirSync(join(archive, 'backups')).sort()[0]!)
+}
+
 function filesIn(folder: string): Record<string, string> {
   const files = readdirSync(folder, { recursive: true, withFileTypes: true })
     .filter((one) => one.isFile() && !/^lock|\.tmp$/.test(one.name))
@@ -69,6 +85,17 @@ describe('refuses', { tags: 'slow' }, () => {
     const { own, next } = await overtaken()
     await run(own, 'c')
     await expect(run(next)).rejects.toThrow('behind its archive')
+  })
+
+  it('a restored file once it is archived, and at any other archive', async () => {
+    const { archive: other } = await overtaken()
+    const archive = folderWith()
+    const restored = { dataDir: folderWith(), archive }
+    await runInOutage({ ...restored, restoreFrom: firstBackupIn(other) }, 'put', 'x')
+    await expect(run({ ...restored, archive: other })).rejects.toThrow('behind its archive')
+    await run(restored)
+    await run({ archive, restoreFrom: archive }, 'c')
+    await expect(run(restored)).rejects.toThrow('behind its archive')
   })
 
   it('a forced directory that has run before, although the option is still set', async () => {
@@ -119,21 +146,33 @@ describe('starts', { tags: 'slow' }, () => {
 
   it('a restored file', async () => {
     const { archive } = await overtaken()
-    const restoreFrom = join(archive, 'backups', readdirSync(join(archive, 'backups')).sort()[0]!)
-    const restored = { dataDir: folderWith(), archive, restoreFrom }
+    const restored = { dataDir: folderWith(), archive, restoreFrom: firstBackupIn(archive) }
     expect(await run(restored, 'x')).toMatch(/^a?x$/)
     expect(await run(restored)).toMatch(/^a?x$/)
+  })
+
+  it('a restored file whose first runs could not write to the archive', async () => {
+    const { archive } = await overtaken()
+    const restored = { dataDir: folderWith(), archive }
+    await runInOutage({ ...restored, restoreFrom: firstBackupIn(archive) }, 'list', 'x')
+    await runInOutage(restored, 'put', 'y')
+    expect(await run(restored)).toMatch(/^a?xy$/)
+  })
+
+  it('a forced survivor whose first run could not write to the archive', async () => {
+    const { old } = await overtaken()
+    await runInOutage({ ...old, forceNewCluster: true }, 'put', 'x')
+    expect(await run(old)).toBe('ax')
   })
 
   it('a restored file that a command has inspected', async () => {
     const { archive } = await overtaken()
     const dataDir = folderWith()
-    const file = join(archive, 'backups', readdirSync(join(archive, 'backups')).sort()[0]!)
     const quorate = (...args: string[]) =>
       execFileSync(process.execPath, ['bin/quorate.js', ...args, '--data-dir', dataDir], {
         stdio: 'pipe',
       })
-    quorate('snapshot', 'restore', file, '--name', 'n1')
+    quorate('snapshot', 'restore', firstBackupIn(archive), '--name', 'n1')
     quorate('status')
     expect(await run({ dataDir, archive }, 'x')).toMatch(/^a?x$/)
   })
