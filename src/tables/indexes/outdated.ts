@@ -4,9 +4,10 @@
  */
 import { types } from 'node:util'
 import type { Schema } from '../api/api.js'
+import { TablesError } from '../api/errors.js'
 import { describeIncomplete, type IndexDefinition } from '../format/catalog.js'
 import { fieldOf, isPlainObject, withDates } from '../format/json.js'
-import { parseStoredValue, schemaOutputOf } from '../format/values.js'
+import { decode, parseStoredValue, schemaOutputOf, toStorableValue } from '../format/values.js'
 
 /** Returns a string that is equal for two rows if they have the same indexed values. */
 export function indexedValuesText({ on }: IndexDefinition, row: unknown): string {
@@ -20,21 +21,29 @@ export function indexedValuesText({ on }: IndexDefinition, row: unknown): string
   return place
 }
 
-/**
- * True if the schema's output has other indexed values than `stored`, the text of the stored ones. A
- * class instance counts only if it has the fields as properties, since a rewrite stores no others.
- */
+/** True if the schema's output is a plain object whose indexed values differ from the text `stored`. */
 export function readsDifferently(index: IndexDefinition, stored: string, read: unknown): boolean {
-  if (isPlainObject(read)) return indexedValuesText(index, read) !== stored
-  const hasFields = index.on.every((field) => Object.hasOwn(Object(read), field))
-  return hasFields && indexedValuesText(index, { ...Object(read) }) !== stored
+  return isPlainObject(read) && indexedValuesText(index, read) !== stored
 }
 
 /** A row that the schema rejects does not count as outdated, because every read of it fails. */
 export function isOutdated(index: IndexDefinition, text: string, schema: Schema<unknown>): boolean {
   const { row, dates } = parseStoredValue(text)
   const stored = indexedValuesText(index, row)
-  return readsDifferently(index, stored, schemaOutputOf(withDates(row, dates), schema))
+  const read = schemaOutputOf(withDates(row, dates), schema)
+  if (isPlainObject(read)) return readsDifferently(index, stored, read)
+  const hasFields = index.on.every((field) => Object.hasOwn(Object(read), field))
+  if (!hasFields || indexedValuesText(index, { ...Object(read) }) === stored) return false
+  // A class may wrap or convert a field at every read, so that even a new row reads differently.
+  // Its row is outdated only if writing it again would store other values.
+  try {
+    const place = { table: index.table }
+    const written = toStorableValue(decode(text, 'row', undefined, place), schema, true, place)
+    return indexedValuesText(index, JSON.parse(written.json)) !== stored
+  } catch (error) {
+    if (error instanceof TablesError) return true
+    throw error
+  }
 }
 
 export const outdatedWarning = (index: IndexDefinition): string =>

@@ -102,6 +102,24 @@ it('is checked if the schema returns a class instance that has the field', async
   expect(await countFree(db)).toBe(1)
 })
 
+it.each([
+  ['wraps', (mail: string) => new URL(`mailto:${mail}`)],
+  ['converts', (mail: string) => mail.length],
+])('is complete if a class %s the field at every read', async (_, convert) => {
+  class Account {
+    readonly mail: unknown
+    constructor({ mail }: { mail: string }) {
+      this.mail = convert(mail)
+    }
+  }
+  const { store } = await storeWith({ mail: 'z' })
+  const schema = User.transform((row) => new Account(row))
+  const users = table(schema, { indexes: { mail: indexes.mail } as never })
+  const db = store.open({ users: users as never as typeof layout.users })
+  expect(await db.read(({ users }) => users.by.mail.keyOf('z'))).toBe('z0')
+  expect(await db.verifyIndex('users', 'mail')).not.toHaveProperty('outdated')
+})
+
 it('stays incomplete if the rewrite skips a row that it misses, but not for other rows', async () => {
   const { store, old } = await storeWith({ mail: 'A0' }, { mail: 7 })
   const db = store.open(layout)
