@@ -54,6 +54,7 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
   readonly #declared: readonly IndexDefinition[]
   readonly #live: LiveQueries
   readonly #running = new RunningJobs()
+  readonly #coverage: CoverageChecker
   readonly #checkOptions = optionCheck()
   readonly #warned = new Set<string>()
   /** The tables for which this instance has begun a rewrite. */
@@ -79,10 +80,10 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
     const store = new Store(source, prefix)
     const waitForIndex = (waits: number): Promise<void> => keeper.hurry(waits)
     this.engine = new Engine(store, { now, onError, isAlone, waitForIndex })
-    const coverage = new CoverageChecker(this.engine, layout, (index) => {
+    this.#coverage = new CoverageChecker(this.engine, layout, (index) => {
       if (!this.#rewritten.has(index.table)) this.#warn(outdatedWarning(index))
     })
-    const keeper = new IndexMaintainer(this.engine, store, coverage)
+    const keeper = new IndexMaintainer(this.engine, store, this.#coverage)
     this.keeper = keeper
     this.#live = new LiveQueries(this.engine)
     this.expiry = expirySchedule(this.engine)
@@ -294,6 +295,7 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
     return (transaction) => {
       transaction.indexing.declared = this.#declared
       transaction.indexing.abandoned = this.keeper.abandoned
+      transaction.indexing.passed = this.#coverage.passed
       const tx = txOf(this.#layout, this.#scopeOf(transaction))
       const { run } = transaction
       const result = caller.runInAsyncScope(() => CALLING.run(run, change, tx))

@@ -3,6 +3,7 @@
  * from filling, because the instance that fills the index may not have the schema.
  */
 import type { CallOptions, Layout, Schema } from '../api/api.js'
+import { hasKind } from '../api/errors.js'
 import type { StoredIndex } from '../api/index-api.js'
 import type { TransactionRun } from '../commit/run.js'
 import { inBatches } from '../engine/batches.js'
@@ -16,6 +17,11 @@ import { isOutdated } from './outdated.js'
 export class CoverageChecker {
   /** Called when a scan ends, with its error or null. */
   onEnd: (error: unknown) => void = () => {}
+  /**
+   * The unchecked indexes that have passed this instance's scan, if the store has refused to record
+   * that, as for a user who may only read. This instance's queries use them.
+   */
+  readonly passed: Set<IndexDefinition> = new Set()
   readonly #engine: Engine
   readonly #layout: Layout
   readonly #onIncomplete: (index: IndexDefinition) => void
@@ -47,8 +53,10 @@ export class CoverageChecker {
     if (schema === undefined || this.#scanning.has(index)) return
     if (stored === undefined || !isUnchecked(index, stored)) {
       this.#failures.delete(index)
+      this.passed.delete(index)
       return
     }
+    if (this.passed.has(index)) return
     this.#scanning.add(index)
     const end = (error: unknown): void => {
       this.#scanning.delete(index)
@@ -78,7 +86,12 @@ export class CoverageChecker {
       if (paths.length > 0 && (await write((run) => markIfMissed(run, index, paths, isMissed))))
         return this.#onIncomplete(index)
     }
-    await write((run) => storeScanResult(run, index, undefined))
+    try {
+      await write((run) => storeScanResult(run, index, undefined))
+    } catch (error) {
+      if (!hasKind(error, 'Refused')) throw error
+      this.passed.add(index)
+    }
   }
 }
 

@@ -165,8 +165,9 @@ it('is not marked if the row is converted before the mark commits', async () => 
   expect(await countFree(db)).toBe(1)
 })
 
-it('reports why the result of the scan cannot be stored, and recovers', async () => {
-  const { store } = await storeWith()
+/** Opens a table whose index a tool has built, as a user who may only read. */
+async function readerOf(...rows: object[]) {
+  const { store } = await storeWith(...rows)
   const tool = new Inspector(store)
   await tool.addIndexes([{ table: 'users', name: 'plan', on: ['plan'], unique: false }])
   await tool.close()
@@ -175,8 +176,18 @@ it('reports why the result of the scan cannot be stored, and recovers', async ()
     return execute()
   }
   const db = store.open({ users: table(User, { indexes: { plan: indexes.plan } }) })
-  const count = () => db.read(({ users }) => users.by.plan.count())
+  return { store, count: () => db.read(({ users }) => users.by.plan.count()) }
+}
+
+it('serves a reader that cannot store the result of its scan', async () => {
+  const { store, count } = await readerOf()
+  expect(await count()).toBe(40)
+  expect(store.errors).toEqual([])
+})
+
+it('reports why an incomplete index cannot be marked, and recovers', async () => {
+  const { store, count } = await readerOf({ mail: 'z' })
   await expect(count()).rejects.toMatchObject({ kind: 'Refused' })
   store.onRequest = (execute) => execute()
-  expect(await count()).toBe(40)
+  await expect(count()).rejects.toMatchObject(INCOMPLETE)
 })
