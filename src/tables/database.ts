@@ -78,7 +78,8 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
     this.#declared = declaredIndexes(layout)
     this.now = now
     const store = new Store(source, prefix)
-    const waitForIndex = (waits: number): Promise<void> => keeper.hurry(waits)
+    const waitForIndex = (waits: number, unchecked?: IndexDefinition): Promise<void> =>
+      keeper.hurry(waits, unchecked)
     this.engine = new Engine(store, { now, onError, isAlone, waitForIndex })
     this.#coverage = new CoverageChecker(this.engine, layout, (index) => {
       if (!this.#rewritten.has(index.table)) this.#warn(outdatedWarning(index))

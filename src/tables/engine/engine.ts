@@ -6,6 +6,7 @@ import { Call, TIMEOUT_MS } from '../commit/call.js'
 import { CommitQueue } from '../commit/commit-queue.js'
 import { type RunOutcome, type TransactionBody, TransactionRun } from '../commit/run.js'
 import { TicketQueue } from '../commit/ticket-queue.js'
+import type { IndexDefinition } from '../format/catalog.js'
 import { tableAndKeyOf } from '../format/paths.js'
 import { parseTimer } from '../format/timers.js'
 import { ChangeFeed } from '../store/feed.js'
@@ -27,7 +28,7 @@ interface Owner {
   /** True if no other instance shares the store, so due jobs and expiries need no random delay. */
   readonly isAlone: boolean
   /** Resolves when a call that needs an unfinished index should retry. `waits` counts retries. */
-  readonly waitForIndex: (waits: number) => Promise<void>
+  readonly waitForIndex: (waits: number, unchecked?: IndexDefinition) => Promise<void>
 }
 
 export class Engine {
@@ -211,7 +212,7 @@ export class Engine {
           if (error instanceof ExpiredRows) await this.#expire(call, error.timers)
           else if (error instanceof IndexNotReady) {
             call.failed(error)
-            await this.waitForIndex(failures++)
+            await this.waitForIndex(failures++, error.unchecked)
           } else if (type !== 'Interrupted') throw error
           else if (!call.isOver) {
             call.failed(error)

@@ -27,6 +27,15 @@ export const describeIncomplete = ({ table, on }: IndexDefinition): string =>
   `misses rows whose ${on.join(' or ')} the schema reads differently from how it is stored. ` +
   `Run db.rewrite('${table}') when all instances have this schema`
 
+export function incompleteError(index: IndexDefinition): TablesError {
+  const message = `the index ${index.name} ${describeIncomplete(index)}, and fix the rows that it skips. Until then, pass { allowIncomplete: true }`
+  return new TablesError('Invalid', message, {
+    table: index.table,
+    index: index.name,
+    isStored: true,
+  })
+}
+
 export function indexError(
   kind: TablesError['kind'],
   { table, name }: IndexId,

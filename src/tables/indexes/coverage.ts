@@ -9,7 +9,12 @@ import type { TransactionRun } from '../commit/run.js'
 import { inBatches } from '../engine/batches.js'
 import type { Engine } from '../engine/engine.js'
 import { readCatalog, writeCatalog } from '../engine/stored-catalog.js'
-import { definitionConflict, type IndexDefinition, isSameIndex } from '../format/catalog.js'
+import {
+  definitionConflict,
+  type IndexDefinition,
+  incompleteError,
+  isSameIndex,
+} from '../format/catalog.js'
 import { startingWith } from '../format/paths.js'
 import { isExpired } from '../format/timers.js'
 import { isOutdated } from './outdated.js'
@@ -19,9 +24,10 @@ export class CoverageChecker {
   onEnd: (error: unknown) => void = () => {}
   /**
    * The unchecked indexes that have passed this instance's scan, if the store has refused to record
-   * that, as for a user who may only read. This instance's queries use them.
+   * that, as for a user who may only read. Each result holds only for the catalog revision at which
+   * the scan began. At a later one, the index may have been dropped and imported with other rows.
    */
-  readonly passed: Set<IndexDefinition> = new Set()
+  readonly passed: Map<IndexDefinition, number> = new Map()
   readonly #engine: Engine
   readonly #layout: Layout
   readonly #onIncomplete: (index: IndexDefinition) => void
@@ -39,16 +45,16 @@ export class CoverageChecker {
   }
 
   /** The error of the last scan of an index that is still unchecked. */
-  get failure(): unknown {
-    return this.#failures.values().next().value
+  failureOf(index: IndexDefinition): unknown {
+    return this.#failures.get(index)
   }
 
   hasSchemaFor({ table }: IndexDefinition): boolean {
     return this.#layout[table]?.schema !== undefined
   }
 
-  /** Starts a scan in the background if the stored index needs one. */
-  observe(index: IndexDefinition, stored: StoredIndex | undefined): void {
+  /** Starts a scan in the background if the index, as stored at this catalog revision, needs one. */
+  observe(index: IndexDefinition, stored: StoredIndex | undefined, revision: number): void {
     const schema = this.#layout[index.table]?.schema
     if (schema === undefined || this.#scanning.has(index)) return
     if (stored === undefined || !isUnchecked(index, stored)) {
@@ -56,7 +62,7 @@ export class CoverageChecker {
       this.passed.delete(index)
       return
     }
-    if (this.passed.has(index)) return
+    if (this.passed.get(index) === revision) return
     this.#scanning.add(index)
     const end = (error: unknown): void => {
       this.#scanning.delete(index)
@@ -64,10 +70,10 @@ export class CoverageChecker {
       else this.#failures.set(index, error)
       this.onEnd(error)
     }
-    this.#scan(index, schema).then(() => end(null), end)
+    this.#scan(index, schema, revision).then(() => end(null), end)
   }
 
-  async #scan(index: IndexDefinition, schema: Schema<unknown>): Promise<void> {
+  async #scan(index: IndexDefinition, schema: Schema<unknown>, revision: number): Promise<void> {
     const engine = this.#engine
     const isMissed = (text: string) =>
       !isExpired(text, engine.now()) && isOutdated(index, text, schema)
@@ -83,14 +89,20 @@ export class CoverageChecker {
     })
     for await (const paths of batches) {
       if (paths === null) return
-      if (paths.length > 0 && (await write((run) => markIfMissed(run, index, paths, isMissed))))
-        return this.#onIncomplete(index)
+      if (paths.length === 0) continue
+      try {
+        if (await write((run) => markIfMissed(run, index, paths, isMissed)))
+          return this.#onIncomplete(index)
+      } catch (error) {
+        // Without a stored mark, a rewrite may leave the catalog unchanged. So the next query scans again.
+        throw hasKind(error, 'Refused') ? incompleteError(index) : error
+      }
     }
     try {
       await write((run) => storeScanResult(run, index, undefined))
     } catch (error) {
       if (!hasKind(error, 'Refused')) throw error
-      this.passed.add(index)
+      this.passed.set(index, revision)
     }
   }
 }

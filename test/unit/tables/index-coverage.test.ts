@@ -165,29 +165,59 @@ it('is not marked if the row is converted before the mark commits', async () => 
   expect(await countFree(db)).toBe(1)
 })
 
-/** Opens a table whose index a tool has built, as a user who may only read. */
+const DENIED = new ClientError('NotPermitted', 'permission denied')
+
+/** Opens a table whose indexes a tool has built, as a user who may only read. */
 async function readerOf(...rows: object[]) {
-  const { store } = await storeWith(...rows)
-  const tool = new Inspector(store)
-  await tool.addIndexes([{ table: 'users', name: 'plan', on: ['plan'], unique: false }])
-  await tool.close()
-  store.onRequest = (execute, request) => {
-    if (isCommit(request)) throw new ClientError('NotPermitted', 'permission denied')
-    return execute()
+  const { store, old } = await storeWith(...rows)
+  const asWriter = async (change: () => Promise<unknown>) => {
+    store.onRequest = (execute) => execute()
+    await change()
+    store.onRequest = (execute, request) => (isCommit(request) ? Promise.reject(DENIED) : execute())
   }
-  const db = store.open({ users: table(User, { indexes: { plan: indexes.plan } }) })
-  return { store, count: () => db.read(({ users }) => users.by.plan.count()) }
+  const build = async () => {
+    const tool = new Inspector(store)
+    await tool.addIndexes([
+      { table: 'users', name: 'plan', on: ['plan'], unique: false },
+      { table: 'users', name: 'mail', on: ['mail'], unique: true },
+    ])
+    await tool.close()
+  }
+  await asWriter(build)
+  return { store, old, asWriter, build, db: store.open(layout) }
 }
 
 it('serves a reader that cannot store the result of its scan', async () => {
-  const { store, count } = await readerOf()
-  expect(await count()).toBe(40)
+  const { store, db } = await readerOf()
+  expect(await db.read(({ users }) => users.by.plan.count())).toBe(40)
   expect(store.errors).toEqual([])
 })
 
-it('reports why an incomplete index cannot be marked, and recovers', async () => {
-  const { store, count } = await readerOf({ mail: 'z' })
-  await expect(count()).rejects.toMatchObject({ kind: 'Refused' })
-  store.onRequest = (execute) => execute()
-  await expect(count()).rejects.toMatchObject(INCOMPLETE)
+it('is scanned again by a reader after it is dropped and imported with other rows', async () => {
+  const { store, old, asWriter, build, db } = await readerOf()
+  expect(await countFree(db)).toBe(0)
+  await settle()
+  await asWriter(async () => {
+    await old.dropIndex('users', 'plan')
+    await old.write(({ users }) => users.set('z', { mail: 'z' }))
+    await build()
+  })
+  await expect(countFree(db)).rejects.toMatchObject(INCOMPLETE)
+  await asWriter(() => store.open(layout).rewrite('users'))
+  expect(await countFree(db)).toBe(1)
+})
+
+it('fails only the queries on the incomplete index if a reader cannot mark it', async () => {
+  const { old, asWriter, db } = await readerOf({ mail: 'z' })
+  const [plan, mail] = await Promise.allSettled([
+    countFree(db),
+    db.read(({ users }) => users.by.mail.keyOf('z')),
+  ])
+  expect(plan).toMatchObject({ reason: INCOMPLETE })
+  expect(mail).toMatchObject({ value: 'z0' })
+  await expect(db.watch(({ users }) => users.by.plan.count()).next()).rejects.toThrow('db.rewrite')
+  expect(await db.read(({ users }) => users.by.plan.count(ALLOW))).toBe(40)
+  await settle()
+  await asWriter(() => old.write(({ users }) => users.update('z0', { plan: 'free' })))
+  expect(await countFree(db)).toBe(1)
 })
