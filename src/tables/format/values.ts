@@ -12,7 +12,7 @@ import {
   serialize,
   withDates,
 } from './json.js'
-import { withoutUnreadFields } from './unread.js'
+import { withoutUndeclaredFields } from './undeclared.js'
 
 /** A validated value in the form in which it is stored. */
 export interface StorableValue extends Serialized {
@@ -52,7 +52,7 @@ export function toStorableValue(
   }
   if (!isStorable) throw input
   const read = (one: unknown) => schemaOutputOf(one, schema)
-  const rest = withoutUnreadFields(input, result, read, updated)
+  const rest = withoutUndeclaredFields(input, result, schema, read, updated)
   const needed = rest === undefined ? input : toStorableValue(rest, undefined, allowsDates, place)
   const stored = withStoredDefaults(needed, result, read, allowsDates)
   const changed = isPlainObject(result) ? changedFields(Object(deserialize(stored)), result) : []

@@ -4,6 +4,7 @@ import fc from 'fast-check'
 import * as v from 'valibot'
 import { describe, expect, it } from 'vitest'
 import { z } from 'zod'
+import { z as z3 } from 'zod/v3'
 import { queue, type Schema, table, testTables } from '../../../src/tables/index.js'
 import { SharedStore, warnings } from './support.js'
 
@@ -66,6 +67,13 @@ describe('a stored input', () => {
   it.each<[string, Schema<unknown>]>([
     ['zod', z.object({ id: z.string().default(randomUUID), items: z.array(z.object({ tags })) })],
     [
+      'zod 3',
+      z3.object({
+        id: z3.string().default(randomUUID),
+        items: z3.array(z3.object({ tags: z3.string().transform(split) })),
+      }),
+    ],
+    [
       'valibot',
       v.object({
         id: v.optional(v.string(), () => randomUUID()),
@@ -102,24 +110,51 @@ describe('a stored input', () => {
     expect(raw).toEqual({ ...newer, home: { city: 'y', zip: 1 } })
   })
 
-  class Lazy {
-    readonly #row: { until: number }
-    constructor(row: { until: number }) {
-      this.#row = row
+  // Each schema needs `price` only after the sale, and does not access it before.
+  const saleEnd = 8e15
+  const current = (row: unknown) => ({ due: Object(row)[Date.now() < saleEnd ? 'sale' : 'price'] })
+  const sale = z.object({ sale: z.number() }).refine(() => Date.now() < saleEnd)
+  it.each<[string, Schema<unknown>]>([
+    ['a handwritten schema', { '~standard': { validate: (row) => ({ value: current(row) }) } }],
+    ['a preprocessor', z.preprocess(current, z.object({ due: z.number() }))],
+    ['a preprocessor of zod 3', z3.preprocess(current, z3.object({ due: z3.number() }))],
+    ['a custom type', z.custom().transform(current)],
+    ['a pipe from any', v.pipe(v.any(), v.transform(current), v.object({ due: v.number() }))],
+    ['a loose object', z.looseObject({}).transform(current)],
+    ['a loose object of zod 3', z3.object({}).passthrough().transform(current)],
+    ['a loose object of valibot', v.pipe(v.looseObject({}), v.transform(current))],
+    ['another variant', z.union([sale, z.object({ price: z.number() })]).transform(current)],
+    ['a fallback', sale.catch(({ input }) => ({ sale: Object(input).price })).transform(current)],
+  ])('keeps a field that %s needs only later', async (_name, schema) => {
+    const value = { sale: 5, price: 10 }
+    expect(await rawOf(schema, value)).toMatchObject(value)
+  })
+
+  it('keeps the values of a map with random keys', async () => {
+    const schema = z.array(z.any()).transform((all) => new Map(all.map((x) => [randomUUID(), x])))
+    expect(await rawOf(schema, [{ name: 'a' }])).toEqual([{ name: 'a' }])
+  })
+
+  it('keeps a field without which another variant would match', async () => {
+    const strict = z.strictObject({ tags: z.string().transform(() => 1) })
+    const value = { tags: 'a', more: 1 }
+    const strict3 = z3.object({ tags: z3.string().transform(() => 1) }).strict()
+    const union3 = z3.union([strict3, z3.object({ tags: z3.string().transform(split) })])
+    expect(await rawOf(z.union([strict, z.object({ tags })]), value)).toEqual(value)
+    expect(await rawOf(union3, value)).toEqual(value)
+  })
+
+  it('lacks the stripped fields in records, unions and class instances', async () => {
+    class Account {
+      readonly row: object
+      constructor(row: object) {
+        this.row = row
+      }
     }
-    get until(): number {
-      return this.#row.until
-    }
-  }
-  it.each<[string, Parameters<z.ZodAny['transform']>[0]]>([
-    ['matters only later', (row) => ({ expired: Date.now() > row.until })],
-    ['matters by its presence', (row) => ({ expires: 'until' in row })],
-    ['an instance reads later', (row) => new Lazy(row)],
-    ['a function reads later', (row) => ({ end: () => row.until })],
-  ])('keeps a field that %s', async (_name, transform) => {
-    const schema = z.any().refine((row) => row.tags === 'a')
-    const value = { tags: 'a', until: 8e15 }
-    expect(await rawOf(schema.transform(transform), value)).toMatchObject(value)
+    const entry = z.union([z.string(), z.object({ tags })]).nullish()
+    const schema = z.object({ all: z.record(z.string(), entry) }).transform((x) => new Account(x))
+    const value = { all: { a: { tags: 'a', isAdmin: true }, b: 'b' }, password: 'secret' }
+    expect(await rawOf(schema, value)).toEqual({ all: { a: { tags: 'a' }, b: 'b' } })
   })
 
   it('keeps what the schema passes through, beside a field that it strips', async () => {
