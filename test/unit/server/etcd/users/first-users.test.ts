@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { bcrypt } from '../../../../../src/server/etcd/users/bcrypt.js'
 import { FirstUsers } from '../../../../../src/server/etcd/users/first-users.js'
 import { asCluster } from '../../../../../src/server/etcd/users/identity.js'
@@ -48,4 +48,32 @@ test('leaves users off if root has turned them off', async () => {
   const later = first()
   expect(await later.create()).toBe(true)
   expect([auth.enabled, later.isDone]).toEqual([false, true])
+})
+
+test('reports no open store while another member is enabling authentication', async () => {
+  const { first, member, auth, backend } = setup()
+  for (const role of ['a', 'b', 'c']) await backend.submit(commands.roleAdd(role), 1_000)
+  const onOpenStore = vi.fn()
+  const passwords = new Passwords(bcrypt, 4)
+  const late = new FirstUsers({ backend, auth, passwords, password: 'other', onOpenStore })
+  const submit = member.backend.submit.bind(member.backend)
+  member.backend.submit = async (...args) => {
+    const outcome = await submit(...args)
+    expect(await late.create()).toBe(auth.enabled)
+    return outcome
+  }
+  await first().create()
+  expect(onOpenStore).not.toHaveBeenCalled()
+  expect(late.isDone).toBe(true)
+})
+
+test('reports an open store that no member changes, and serves no clients', async () => {
+  const { first, auth, backend } = setup()
+  await first().create()
+  await backend.submit(commands.disable(), 1_000)
+  const onOpenStore = vi.fn()
+  const passwords = new Passwords(bcrypt, 4)
+  const later = new FirstUsers({ backend, auth, passwords, password: 'other', onOpenStore })
+  expect([await later.create(), await later.create(), later.isDone]).toEqual([false, true, false])
+  expect(onOpenStore).toHaveBeenCalledOnce()
 })
