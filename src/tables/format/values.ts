@@ -3,7 +3,6 @@ import { isDeepStrictEqual } from 'node:util'
 import type { Schema } from '../api/api.js'
 import { messageOf, type Place, TablesError } from '../api/errors.js'
 import { type InputWithDefaults, withStoredDefaults } from './defaults.js'
-import type { Fields } from './fields.js'
 import {
   deserialize,
   fieldOf,
@@ -12,7 +11,6 @@ import {
   serialize,
   withDates,
 } from './json.js'
-import { withoutUndeclaredFields } from './undeclared.js'
 
 /** A validated value in the form in which it is stored. */
 export interface StorableValue extends Serialized {
@@ -27,15 +25,13 @@ export interface StorableValue extends Serialized {
 
 /**
  * Validates a value, and returns what to store. It prefers the schema's output to its input,
- * because the output has fixed values for random defaults and omits unknown fields. If the value
- * is a stored row that an update has changed, `updated` has the fields of that update.
+ * because the output has fixed values for random defaults and omits unknown fields.
  */
 export function toStorableValue(
   value: unknown,
   schema: Schema<unknown> | undefined,
   allowsDates: boolean,
   place: Place,
-  updated?: Fields,
 ): StorableValue {
   const input = serialize(value, allowsDates, place)
   const isStorable = !(input instanceof TablesError)
@@ -51,10 +47,12 @@ export function toStorableValue(
     if (readsAs(output, output, schema)) return output
   }
   if (!isStorable) throw input
-  const read = (one: unknown) => schemaOutputOf(one, schema)
-  const rest = withoutUndeclaredFields(input, result, schema, read, updated)
-  const needed = rest === undefined ? input : toStorableValue(rest, undefined, allowsDates, place)
-  const stored = withStoredDefaults(needed, result, read, allowsDates)
+  const stored = withStoredDefaults(
+    input,
+    result,
+    (one) => schemaOutputOf(one, schema),
+    allowsDates,
+  )
   const changed = isPlainObject(result) ? changedFields(Object(deserialize(stored)), result) : []
   return { ...stored, isInput: true, changed }
 }

@@ -1,11 +1,9 @@
 /** A row keeps its values: between reads, when it is written back, and across releases of a schema. */
 import { randomUUID } from 'node:crypto'
 import fc from 'fast-check'
-import * as v from 'valibot'
 import { describe, expect, it } from 'vitest'
 import { z } from 'zod'
-import { z as z3 } from 'zod/v3'
-import { queue, type Schema, table, testTables } from '../../../src/tables/index.js'
+import { queue, table, testTables } from '../../../src/tables/index.js'
 import { SharedStore, warnings } from './support.js'
 
 const AT = new Date('2030-01-01T00:00:00.000Z')
@@ -51,116 +49,6 @@ describe('the output of a schema', () => {
     for (const key of ['a', 'b', 'a']) await db.write(({ rows }) => rows.set(key, '7'))
     expect(await db.read(({ rows }) => rows.get('a'))).toBe(output)
     expect(warned).toEqual([[expect.stringMatching('rows stores the input'), 'QuorateWarning']])
-  })
-})
-
-describe('a stored input', () => {
-  const split = (text: string) => text.split(',')
-  const tags = z.string().transform(split)
-  const rawOf = async (schema: Schema<unknown>, value: object) => {
-    warnings()
-    const db = testTables({ rows: table(schema) })
-    await db.write(({ rows }) => rows.set('k', value))
-    return db.read(({ rows }) => rows.raw.get('k'))
-  }
-
-  it.each<[string, Schema<unknown>]>([
-    ['zod', z.object({ id: z.string().default(randomUUID), items: z.array(z.object({ tags })) })],
-    [
-      'zod 3',
-      z3.object({
-        id: z3.string().default(randomUUID),
-        items: z3.array(z3.object({ tags: z3.string().transform(split) })),
-      }),
-    ],
-    [
-      'valibot',
-      v.object({
-        id: v.optional(v.string(), () => randomUUID()),
-        items: v.array(v.object({ tags: v.pipe(v.string(), v.transform(split)) })),
-      }),
-    ],
-  ])('lacks the fields that %s strips, after set, update and add', async (_name, schema) => {
-    warnings()
-    const store = new SharedStore()
-    const db = store.open({ rows: table(schema), jobs: queue(schema) })
-    const body = { items: [{ tags: 'a,b', isAdmin: true }], login: { password: 'secret' } }
-    await db.write(async ({ rows, jobs }) => {
-      rows.set('set', body)
-      rows.set('updated', { items: [] })
-      await rows.update('updated', body as never)
-      jobs.add(body, { id: 'j' })
-    })
-    const stored = await store.dump()
-    for (const key of ['rows/set', 'rows/updated', 'jobs/j']) {
-      const { row, data = row } = JSON.parse(stored[key]!)
-      expect(data).toEqual({ id: expect.any(String), items: [{ tags: 'a,b' }] })
-    }
-  })
-
-  it('keeps the fields of another release in an update', async () => {
-    warnings()
-    const store = new SharedStore()
-    const newer = { tags: 'a', more: 1, home: { city: 'x', zip: 1 } }
-    await store.open({ rows: table() }).write(({ rows }) => rows.set('k', newer))
-    const db = store.open({ rows: table(z.object({ tags, home: z.object({ city: z.string() }) })) })
-    const fields = { home: { city: 'y' }, password: 'secret' }
-    await db.write(({ rows }) => rows.update('k', fields))
-    const raw = await db.read(({ rows }) => rows.raw.get('k'))
-    expect(raw).toEqual({ ...newer, home: { city: 'y', zip: 1 } })
-  })
-
-  // Each schema needs `price` only after the sale, and does not access it before.
-  const saleEnd = 8e15
-  const current = (row: unknown) => ({ due: Object(row)[Date.now() < saleEnd ? 'sale' : 'price'] })
-  const sale = z.object({ sale: z.number() }).refine(() => Date.now() < saleEnd)
-  it.each<[string, Schema<unknown>]>([
-    ['a handwritten schema', { '~standard': { validate: (row) => ({ value: current(row) }) } }],
-    ['a preprocessor', z.preprocess(current, z.object({ due: z.number() }))],
-    ['a preprocessor of zod 3', z3.preprocess(current, z3.object({ due: z3.number() }))],
-    ['a custom type', z.custom().transform(current)],
-    ['a pipe from any', v.pipe(v.any(), v.transform(current), v.object({ due: v.number() }))],
-    ['a loose object', z.looseObject({}).transform(current)],
-    ['a loose object of zod 3', z3.object({}).passthrough().transform(current)],
-    ['a loose object of valibot', v.pipe(v.looseObject({}), v.transform(current))],
-    ['another variant', z.union([sale, z.object({ price: z.number() })]).transform(current)],
-    ['a fallback', sale.catch(({ input }) => ({ sale: Object(input).price })).transform(current)],
-  ])('keeps a field that %s needs only later', async (_name, schema) => {
-    const value = { sale: 5, price: 10 }
-    expect(await rawOf(schema, value)).toMatchObject(value)
-  })
-
-  it('keeps the values of a map with random keys', async () => {
-    const schema = z.array(z.any()).transform((all) => new Map(all.map((x) => [randomUUID(), x])))
-    expect(await rawOf(schema, [{ name: 'a' }])).toEqual([{ name: 'a' }])
-  })
-
-  it('keeps a field without which another variant would match', async () => {
-    const strict = z.strictObject({ tags: z.string().transform(() => 1) })
-    const value = { tags: 'a', more: 1 }
-    const strict3 = z3.object({ tags: z3.string().transform(() => 1) }).strict()
-    const union3 = z3.union([strict3, z3.object({ tags: z3.string().transform(split) })])
-    expect(await rawOf(z.union([strict, z.object({ tags })]), value)).toEqual(value)
-    expect(await rawOf(union3, value)).toEqual(value)
-  })
-
-  it('lacks the stripped fields in records, unions and class instances', async () => {
-    class Account {
-      readonly row: object
-      constructor(row: object) {
-        this.row = row
-      }
-    }
-    const entry = z.union([z.string(), z.object({ tags })]).nullish()
-    const schema = z.object({ all: z.record(z.string(), entry) }).transform((x) => new Account(x))
-    const value = { all: { a: { tags: 'a', isAdmin: true }, b: 'b' }, password: 'secret' }
-    expect(await rawOf(schema, value)).toEqual({ all: { a: { tags: 'a' }, b: 'b' } })
-  })
-
-  it('keeps what the schema passes through, beside a field that it strips', async () => {
-    const value = { tags: 'a', meta: { b: { c: 1 } } }
-    const schema = z.object({ tags, meta: z.unknown() })
-    expect(await rawOf(schema, { ...value, password: 'secret' })).toEqual(value)
   })
 })
 
