@@ -92,7 +92,7 @@ async function keepWriting(client) {
 async function electionsOf(side, blocks) {
   const { term } = await leaderOf(side)
   side.handOvers = 0
-  for (const end = performance.now() + 1_000 * seconds; performance.now() < end; ) {
+  for (const end = performance.now() + 1_000 * seconds; performance.now() < end;) {
     if (blocks) {
       const { child } = side.cluster.nodes[(await leaderOf(side)).at].process
       child.kill('SIGSTOP')

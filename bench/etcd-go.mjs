@@ -86,7 +86,7 @@ async function measure({ endpoints: all, pids, tls }, load, seconds) {
 
 try {
   for (const [, side] of sides)
-    for (let done = 0; done < Number(values['warm-up']); )
+    for (let done = 0; done < Number(values['warm-up']);)
       done += (await measure(side, { clients: 100 }, 2)).done
   for (const load of loads.split(',')) {
     const results = new Map(sides.map(([name]) => [name, []]))

@@ -179,7 +179,7 @@ for (system of systems) {
     const { revision } = (await range(first, { key: keyOf(0) })).header
     await call(first, etcdKv.compact, rpc.CompactionRequest, { revision })
     // It goes on in the background, until the member is idle again.
-    for (let busyUs = 1e6; busyUs > 150_000; ) {
+    for (let busyUs = 1e6; busyUs > 150_000;) {
       const before = cpuOf([first.node.process.child.pid])
       await sleep(1_000)
       busyUs = cpuOf([first.node.process.child.pid]) - before

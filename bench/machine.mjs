@@ -87,7 +87,7 @@ console.log(
 
 const hash = large.machine.hash()
 const [pieces, stepsMs, stepsCpuMs] = [[], [], []]
-for (let snapshot, step; ; ) {
+for (let snapshot, step; ;) {
   const began = performance.now()
   const pull = () => {
     snapshot ??= large.machine.snapshot()

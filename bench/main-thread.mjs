@@ -57,7 +57,7 @@ async function measureRoutes(isSecure) {
   try {
     if (isSecure) await enableUsers(cluster, 'go/')
     for (const route of ROUTES)
-      for (let puts = 0; puts < Number(values['warm-up']); )
+      for (let puts = 0; puts < Number(values['warm-up']);)
         puts += (await measure(cluster, route, 2)).puts
     const totals = ROUTES.map(() => ({ us: 0, puts: 0 }))
     for (let round = 0; round < rounds; round++)

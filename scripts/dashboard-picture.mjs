@@ -24,7 +24,7 @@ const cluster = await LocalCluster.start({ flags: ['--dashboard', 'write'] })
 try {
   const page = await browser.newPage({ viewport: { width: 1_100, height: 690 } })
   await page.goto(`http://${cluster.endpoint(await cluster.leader())}/`)
-  for (const end = performance.now() + LOAD_MS; performance.now() < end; ) {
+  for (const end = performance.now() + LOAD_MS; performance.now() < end;) {
     await cluster.client.put('greeting', 'hello')
     await sleep(WRITE_INTERVAL_MS)
   }

@@ -66,7 +66,7 @@ export class Uplink {
     const { chunks, from, to } = flow
     if (to.destroyed) return void from.destroy()
     const parts = []
-    for (let budget = Math.ceil(SLICE_MS * this.#bytesPerMs); budget > 0 && chunks.length > 0; ) {
+    for (let budget = Math.ceil(SLICE_MS * this.#bytesPerMs); budget > 0 && chunks.length > 0;) {
       const [chunk] = chunks
       const part = chunk.bytes.subarray(0, budget)
       chunk.bytes = chunk.bytes.subarray(part.length)

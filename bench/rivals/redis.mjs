@@ -28,7 +28,7 @@ export function open({ connection }) {
       return (await lone.mget(keys)).map((text) => JSON.parse(text))
     },
     async update(key, change, caller) {
-      for (let committed = null; committed === null; ) {
+      for (let committed = null; committed === null;) {
         const [, [, text]] = await own[caller].pipeline().watch(key).get(key).exec()
         const changed = JSON.stringify(change(JSON.parse(text)))
         committed = await own[caller].multi().set(key, changed).exec()

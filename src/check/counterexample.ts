@@ -129,7 +129,7 @@ function withoutTheRest(
   let kept = first.filter((operation) => operation.outcome !== 'fail')
   if (!fails(kept)) kept = [...first]
   for (let size = Math.ceil(kept.length / 2); ; size = Math.ceil(size / 2)) {
-    for (let from = 0; from < kept.length && !shouldStop(); ) {
+    for (let from = 0; from < kept.length && !shouldStop();) {
       const loose = kept.map((operation, i) =>
         i >= from && i < from + size && operation.outcome !== 'info' ? freed(operation) : operation,
       )

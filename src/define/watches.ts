@@ -72,7 +72,7 @@ export class Watches {
     const forget = onAbort(signal, () => this.#end(watch))
     this.#all.set(watch, [])
     try {
-      for (let last: { readonly copy: Result } | null = null; !watch.isEnded; ) {
+      for (let last: { readonly copy: Result } | null = null; !watch.isEnded;) {
         await new Promise<void>((wake) => {
           watch.wake = wake
           if (!watch.isOutdated) return

@@ -191,7 +191,7 @@ export class ConfirmedBackups {
     // Use a fixed term in the file, because replicas may execute the same entry in different views.
     const origin = { clusterId: voice.clusterId, appliedIndex: held.index, term: 1 }
     const steps = exportStore(held.store, origin)
-    for (let until = 0; ; ) {
+    for (let until = 0; ;) {
       if (performance.now() > until) {
         await nextLoop()
         until = performance.now() + SLICE_MS

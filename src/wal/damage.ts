@@ -116,7 +116,7 @@ export function* intactRecordsAfter(region: UnreadableRegion): Generator<RecordA
  */
 function hasHole(bytes: Uint8Array, from: number, to: number): boolean {
   if (bytes[from] === 0) return true
-  for (let at = from; at < to; ) {
+  for (let at = from; at < to;) {
     const end = Math.min(to, (Math.floor(at / SECTOR_BYTES) + 1) * SECTOR_BYTES)
     if (bytes[end - 1] === 0) return true
     at = end

@@ -27,7 +27,7 @@ export class WrittenSegment {
   }
 
   add(bytes: Uint8Array): this {
-    for (let from = 0; from < bytes.length; ) {
+    for (let from = 0; from < bytes.length;) {
       const part = Math.floor(this.end / PART_BYTES)
       const to = Math.min(bytes.length, from + PART_BYTES - (this.end % PART_BYTES))
       this.#sums[part] = crc32c(bytes, this.#sums[part] ?? 0, from, to)

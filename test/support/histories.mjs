@@ -289,7 +289,7 @@ function versioned() {
 
 function heapPush(heap, item) {
   heap.push(item)
-  for (let i = heap.length - 1; i > 0; ) {
+  for (let i = heap.length - 1; i > 0;) {
     const up = (i - 1) >> 1
     if (heap[up].at <= heap[i].at) break
     ;[heap[up], heap[i]] = [heap[i], heap[up]]
@@ -302,7 +302,7 @@ function heapPop(heap) {
   const last = heap.pop()
   if (heap.length === 0) return top
   heap[0] = last
-  for (let i = 0; ; ) {
+  for (let i = 0; ;) {
     let least = i
     for (const child of [2 * i + 1, 2 * i + 2])
       if (child < heap.length && heap[child].at < heap[least].at) least = child

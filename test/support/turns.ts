@@ -20,7 +20,7 @@ export class TurnCount {
   /** Works for `ms`, and counts that for the current turn. */
   busy(ms: number): void {
     this.#done.set(this.#turn, (this.#done.get(this.#turn) ?? 0) + 1)
-    for (const until = performance.now() + ms; performance.now() < until; );
+    for (const until = performance.now() + ms; performance.now() < until;);
   }
 
   /** The largest amount that was done in one turn. */

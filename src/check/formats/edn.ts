@@ -58,7 +58,7 @@ export function readEdn(text: string, from: number, depth = 0): ParseResult {
 
 export function readAllEdn(text: string): Value[] {
   const values: Value[] = []
-  for (let at = skipEdn(text, 0); at < text.length; ) {
+  for (let at = skipEdn(text, 0); at < text.length;) {
     const { value, end } = readEdn(text, at)
     values.push(value)
     at = skipEdn(text, end)
@@ -68,7 +68,7 @@ export function readAllEdn(text: string): Value[] {
 
 function readItems(text: string, from: number, close: string, depth: number): ParseResult<Value[]> {
   const value: Value[] = []
-  for (let at = skipEdn(text, from); ; ) {
+  for (let at = skipEdn(text, from); ;) {
     if (text[at] === close) return { value, end: at + 1 }
     const item = readEdn(text, at, depth + 1)
     value.push(item.value)

@@ -94,7 +94,7 @@ function readJson(text: string, from: number): ParseResult {
  */
 function endOfObject(text: string, from: number): number {
   let depth = 0
-  for (let at = from; at < text.length; ) {
+  for (let at = from; at < text.length;) {
     const char = text[at]
     if (char === '{') depth++
     if (char === '}' && --depth === 0) return at + 1

@@ -70,7 +70,7 @@ function relevant(all: readonly CellOperation[], growth: AppendType) {
     differs ||= action.type === 'differs'
   }
   const kept = new Set(all.filter((one) => !one.optional && one.action.type !== 'nothing'))
-  for (let before = -1; before !== kept.size; ) {
+  for (let before = -1; before !== kept.size;) {
     before = kept.size
     const texts = new CellStates(shown, growth)
     const left: CellOperation[] = []

@@ -79,7 +79,7 @@ function staying(
   )
   if (all) return there
   const shown: Message[] = []
-  for (let at = invokedAt; at < completedAt; ) {
+  for (let at = invokedAt; at < completedAt;) {
     const longest = there
       .filter(({ put }) => put.completedAt <= at)
       .reduce((a, b) => (leavesAt(b) > leavesAt(a) ? b : a))

@@ -113,7 +113,7 @@ export class PrecedenceGraph {
   /** Returns the cycle through this operation that has the fewest operations. */
   #cycleFrom(start: number): Step[] | null {
     const reached = new Map<number, Step>()
-    for (let level = [start]; level.length > 0; ) {
+    for (let level = [start]; level.length > 0;) {
       const next: number[] = []
       // Auxiliary nodes do not add to a cycle's length, so they stay in the current search level.
       for (const from of level)

@@ -23,7 +23,7 @@ export const DEV_PORTS: PortRange = { from: 10_100, end: 15_000 }
 export async function pickPorts(count: number, range = DEV_PORTS): Promise<number[]> {
   const starts = range.end - range.from - count + 1
   const first = starts > 0 ? randomInt(starts) : 0
-  for (let tried = 0; tried < starts; ) {
+  for (let tried = 0; tried < starts;) {
     const start = range.from + ((first + tried) % starts)
     const free = await countFree(start, count)
     if (free === count) return Array.from({ length: count }, (_, i) => start + i)

@@ -31,7 +31,7 @@ export function* paired(
   first: Iterator<MapEntry, undefined>,
   second: Iterator<MapEntry, undefined>,
 ): Generator<EntryPair, undefined> {
-  for (let [a, b] = [first.next().value, second.next().value]; ; ) {
+  for (let [a, b] = [first.next().value, second.next().value]; ;) {
     const [inFirst, inSecond] = [precedes(b, a) ? undefined : a, precedes(a, b) ? undefined : b]
     const entry = inFirst ?? inSecond
     if (entry === undefined) return

@@ -42,7 +42,7 @@ export function jobs(flags: JobFlags, queue: string): Promise<void> {
     const states = statesIn(flags).length > 0 ? statesIn(flags) : JOB_STATES
     for (const state of states) {
       let after: ListedJob | undefined
-      for (let left = flags.limit || Number.POSITIVE_INFINITY; left > 0; ) {
+      for (let left = flags.limit || Number.POSITIVE_INFINITY; left > 0;) {
         const limit = Math.min(left, PAGE_LENGTH)
         const page = await session.tables.jobs(queue, { ...session.call, state, after, limit })
         if (flags.json === true)

@@ -193,7 +193,7 @@ export async function waitForKeyDeletion(
   scope: Pick<InternalWatchOptions, 'isBackground'> & { readonly signal: AbortSignal },
 ): Promise<ClientError> {
   const { signal } = scope
-  for (let seenAt = revision; ; ) {
+  for (let seenAt = revision; ;) {
     if (await deletionOf(calls, key, { ...scope, startRevision: seenAt + 1 })) break
     let response: TxnResponse | null = null
     // Retry the read instead of watching again. A new watch may not report a restore again.

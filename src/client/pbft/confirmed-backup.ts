@@ -191,7 +191,7 @@ export class ConfirmedBackup {
     const limitMs = timeoutMs + 2 * hashingMs
     let leftMs = limitMs
     source.stream.write({ step: { $case: 'send', value: true } })
-    for (let size = 0; size < sum.size; ) {
+    for (let size = 0; size < sum.size;) {
       const asked = performance.now()
       const piece = await nextPiece(source, leftMs)
       // Count only the wait for the replica, not the time that the caller takes to write.

@@ -38,7 +38,7 @@ export function seal(
 ): Uint8Array[] {
   assert(leaves.length > 0 && leaves.length <= SEAL_LEAVES_MAX, 'too many under one signature')
   const levels = [leaves]
-  for (let below = leaves; below.length > 1; ) {
+  for (let below = leaves; below.length > 1;) {
     const level: Uint8Array[] = []
     for (let i = 0; i < below.length; i += 2) level.push(parentOf(hash, below, i))
     levels.push(level)

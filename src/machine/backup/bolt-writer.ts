@@ -130,7 +130,7 @@ export class BucketWriter<T> implements Bucket {
     const element = ELEMENT_BYTES + this.#content.keyBytesMax
     const fanOut = Math.floor((PAGE_BYTES - PAGE_HEAD_BYTES) / element)
     assert(fanOut > 1, 'the keys of a bucket are too long')
-    for (let below = this.#leaves.length; below > 1; ) {
+    for (let below = this.#leaves.length; below > 1;) {
       below = Math.ceil(below / fanOut)
       this.#levels.push(below)
       this.pages += below

@@ -229,7 +229,7 @@ function isEnd(
 }
 
 function hasEmptySector(file: Uint8Array, from: number, end: number): boolean {
-  for (let at = from; at < end; ) {
+  for (let at = from; at < end;) {
     const next = Math.min(end, at - (at % SECTOR_BYTES) + SECTOR_BYTES)
     if (file.subarray(at, next).every((byte) => byte === 0)) return true
     at = next

@@ -93,7 +93,7 @@ export class ChangeLog {
    * by leaf, so that rebalancing does not move parts that are about to be removed.
    */
   remove({ mod, sub }: Position): number {
-    for (let parts = 0; ; ) {
+    for (let parts = 0; ;) {
       const cursor = this.#seek({ mod, sub: sub + 1 }, 0)
       if (!cursor.previous()) return parts
       const { leaf, slot } = cursor

@@ -59,7 +59,7 @@ export class FrozenStore {
   /** Yields all versions that are not compacted, including deletions, in revision order. */
   *versions(): Generator<Version> {
     const { versions, limits } = this.#store
-    for (let from: Position = { mod: 0, sub: 0 }; ; ) {
+    for (let from: Position = { mod: 0, sub: 0 }; ;) {
       const some: Version[] = []
       versions.changes(
         from,

@@ -79,7 +79,7 @@ class AttachedKeys {
   }
 
   *[Symbol.iterator](): Iterator<string> {
-    for (let from = ''; ; ) {
+    for (let from = ''; ;) {
       const keys = this.#versions.attached(this.#lease, from, KEYS_AT_ONCE)
       yield* keys
       if (keys.length < KEYS_AT_ONCE) return

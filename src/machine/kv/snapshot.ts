@@ -141,7 +141,7 @@ function* writeBases(
 ): Chunks<number> {
   let bases = 0
   chunk.begin(BASE)
-  for (let low: string | null = ''; low !== null; ) {
+  for (let low: string | null = ''; low !== null;) {
     const bounds = { low, high: null }
     low = null
     // Limit the keys per step too, because keys without a base version add no bytes to the chunk.
@@ -167,7 +167,7 @@ function* writeEvents(
 ): Chunks<number> {
   let events = 0
   chunk.begin(EVENTS)
-  for (let from: Position | null = { mod: compactRevision, sub: 0 }; from !== null; ) {
+  for (let from: Position | null = { mod: compactRevision, sub: 0 }; from !== null;) {
     const first: Position = from
     from = null
     versions.changes(first, (version) => {

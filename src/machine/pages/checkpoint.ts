@@ -67,7 +67,7 @@ export class Checkpoint implements PageWrite {
   *table(kind: number): Generator<Uint8Array> {
     assert(this.#next === this.#pages, 'the table is written before its pages')
     const out = new Writer(this.#limits.snapshotChunkBytes + 1024)
-    for (let id = 0; id < this.#pages; ) {
+    for (let id = 0; id < this.#pages;) {
       out.restart().byte(kind)
       do {
         const fields = this.#table.get(id, 0) === 0 ? 1 : FIELDS

@@ -80,7 +80,7 @@ export class Cursor {
   seekRank(rank: number): this {
     if (rank >= this.#tree.weight) return this.seekEnd()
     let left = rank
-    for (let page = this.#root(); ; ) {
+    for (let page = this.#root(); ;) {
       let slot = 0
       for (; left >= page.weightOf(slot); slot++) left -= page.weightOf(slot)
       if (page.level === 0) {

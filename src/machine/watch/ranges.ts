@@ -22,7 +22,7 @@ export interface RangeNode<T extends RangeItem> {
 export type RangeTree<T extends RangeItem> = RangeNode<T> | null
 
 export function findRange<T extends RangeItem>(tree: RangeTree<T>, range: WatchRange): T | null {
-  for (let node = tree; node !== null; ) {
+  for (let node = tree; node !== null;) {
     const order = compareRanges(range, node.item.range)
     if (order === 0) return node.item
     node = order < 0 ? node.left : node.right

@@ -92,7 +92,7 @@ export async function listArchive(
     heads.set(id, piece && piece.sequence >= (backup?.sequence ?? 0) ? piece : backup)
   }
   // Drop empty branches, and repeat: the parent of an empty branch may be the end of a history.
-  for (let kept = branches; ; ) {
+  for (let kept = branches; ;) {
     const continued = new Map<string | undefined, number>()
     for (const { parent } of kept)
       continued.set(parent?.id, Math.max(parent?.sequence ?? 0, continued.get(parent?.id) ?? 0))
@@ -203,7 +203,7 @@ function lineageTo(
 ): Lineage {
   const ranges = new Map<string, BranchRange>()
   let end: Branch['parent'] = { id: branch.id, sequence: head.sequence, index: head.index }
-  for (let one = byId.get(end.id); one && end && !ranges.has(one.id); ) {
+  for (let one = byId.get(end.id); one && end && !ranges.has(one.id);) {
     ranges.set(one.id, { branch: one, sequence: end.sequence, index: end.index })
     end = one.parent
     one = byId.get(end?.id ?? '')

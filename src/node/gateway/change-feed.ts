@@ -134,7 +134,7 @@ export class ChangeFeed implements WatchSource {
     const versions: Version[] = []
     const readable = this.#readable
     let bytes = 0
-    for (let place = 0; ; ) {
+    for (let place = 0; ;) {
       const response = await this.#ask(from, place)
       this.#note(response)
       if (from < response.compactRevision || readable !== this.#readable) return

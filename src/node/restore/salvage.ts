@@ -97,7 +97,7 @@ function restore(machine: SessionMachine, folder: string, index: number): void {
   const content = rest.subarray(0, rest.length - 4 * Math.ceil(rest.length / (PIECE_BYTES + 4)))
   const { files = [], length = 0 } = decodePageList(content) ?? {}
   // Read to the end first: the checksum comes last, and nothing before it can be trusted.
-  for (const frames = new FrameReader([content.subarray(length)]); frames.next() !== null; );
+  for (const frames = new FrameReader([content.subarray(length)]); frames.next() !== null;);
   const stored = files.length === 0 ? undefined : openPages(folder, files)
   try {
     finish(machine.restoreInSteps([content.subarray(length)], stored))

@@ -61,7 +61,7 @@ async function* joined(pieces: BackupChunks): AsyncGenerator<Uint8Array> {
   const chunk = Buffer.allocUnsafe(WRITE_BYTES)
   let length = 0
   for await (const piece of pieces)
-    for (let at = 0; at < piece.length; ) {
+    for (let at = 0; at < piece.length;) {
       const part = piece.subarray(at, at + WRITE_BYTES - length)
       chunk.set(part, length)
       at += part.length

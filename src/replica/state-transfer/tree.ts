@@ -72,7 +72,7 @@ export class TreeHasher implements Hasher {
   }
 
   update(bytes: Uint8Array): void {
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const cut = this.#cutter.next(bytes, at)
       const end = cut ?? bytes.length
       this.#add(bytes.subarray(at, end))

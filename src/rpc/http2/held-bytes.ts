@@ -14,7 +14,7 @@ export class HeldBytes {
   #filled = 0
 
   add(bytes: Buffer): void {
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       if (this.#filled === this.#last.length) this.#grow(bytes.length - at)
       const count = bytes.copy(this.#last, this.#filled, at)
       this.#filled += count

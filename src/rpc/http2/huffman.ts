@@ -53,7 +53,7 @@ export function decodeHuffman(bytes: Buffer, from: number, to: number): string |
   let bits = 0
   let count = 0
   let table = TABLES[0] as Int16Array
-  for (let at = from; at < to || count > 0; ) {
+  for (let at = from; at < to || count > 0;) {
     if (count < 8 && at < to) {
       bits = ((bits << 8) | (bytes[at++] ?? 0)) & 0xffff
       count += 8

@@ -172,7 +172,7 @@ export class Output {
 
 /** Moves the stream's next bytes into `out`, from as many of its buffers as it takes. */
 function takeData(stream: Stream, out: Buffer, from: number, to: number): void {
-  for (let at = from; stream.data !== null; ) {
+  for (let at = from; stream.data !== null;) {
     const { data, sent } = stream
     const length = Math.min(data.length - sent, to - at)
     if (length === data.length) setBytes(out, at, data)

@@ -242,7 +242,7 @@ function contentOf(element: Element | undefined): Buffer {
 
 function elementsOf(bytes: Buffer): Element[] {
   const elements: Element[] = []
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const [tag = 0, short = 0] = bytes.subarray(at, at + 2)
     // In DER, a length byte above 0x80 gives the number of bytes that hold the actual length.
     const more = short > 0x80 ? short - 0x80 : 0

@@ -132,7 +132,7 @@ function operationsToPlace(
     // Propagates deadlines backwards, starting with the last value found. Repeats until nothing
     // changes, because a value's deadline may depend on a value that is visited later.
     order.reverse()
-    for (let changed = true; changed; ) {
+    for (let changed = true; changed;) {
       changed = false
       for (const value of order) {
         let earliest = known.replacerOf.get(value)?.end ?? Number.POSITIVE_INFINITY

@@ -219,7 +219,7 @@ class Search {
   /** Cuts the run just after the failure, then halves it repeatedly. */
   #cut(): void {
     this.#cutBehind()
-    for (let ms = this.best.forMs; ms > FOR_MS_MIN; ) {
+    for (let ms = this.best.forMs; ms > FOR_MS_MIN;) {
       ms = Math.ceil(ms / 2)
       if (!this.#try({ forMs: ms })) return
     }

@@ -70,7 +70,7 @@ export class CommitQueue {
   async #work(): Promise<void> {
     if (this.#isWorking) return
     this.#isWorking = true
-    for (let failures = 0; ; ) {
+    for (let failures = 0; ;) {
       // Let the callers of the previous group submit their next writes.
       await nextTurn()
       if (this.backlog.isReady) await this.#tickets?.wait()

@@ -140,7 +140,7 @@ export async function* inBatches<R>(all: Span, work: Work<R>): AsyncGenerator<R,
   const batches = new BatchSizer()
   // These variables describe the latest attempt at a batch. Each attempt overwrites them.
   let [rows, isEnd]: [Rows, boolean] = [[], false]
-  for (let span = all; !isEnd; ) {
+  for (let span = all; !isEnd;) {
     const attempt = async (transaction: Transaction, batch: Batch) => {
       const page = { limit: batch.limit, budget: batch.budget, reverse, isCompared: false }
       const listed = await (work.expires ? transaction : transaction.run).list(span, page)

@@ -204,7 +204,7 @@ export class Engine {
     this.openCalls++
     try {
       return await Call.within(options, async (call) => {
-        for (let failures = 0; !call.isOver; ) {
+        for (let failures = 0; !call.isOver;) {
           const outcome = await attempt(call, body)
           if (outcome.type === 'Returned') return outcome.value
           const { type, error } = outcome
@@ -235,7 +235,7 @@ export class Engine {
   /** Deletes expired rows in separate writes, which cannot make `call` indeterminate. */
   async #expire(call: Call, timers: readonly string[]): Promise<void> {
     call.failed(new Error('expired rows have to be deleted first'))
-    for (let at = 0; at < timers.length && !call.isOver; ) {
+    for (let at = 0; at < timers.length && !call.isOver;) {
       const change = (transaction: Transaction) =>
         deleteExpiredRows(transaction, timers.slice(at, at + EXPIRIES_MAX))
       try {

@@ -201,7 +201,7 @@ class LiveQuery {
     const { signal } = this.#stop
     const needsRun = () => this.#outdatedAt > 0 && this.#waiting.size > 0
     try {
-      for (let last: TransactionRun | null = null; !signal.aborted; ) {
+      for (let last: TransactionRun | null = null; !signal.aborted;) {
         if (this.#engine.now() >= this.#validUntil) this.#outdatedAt ||= NEWEST
         if (needsRun()) last = await this.#run(last)
         const due = [...this.#behind].filter((subscriber) => this.#hasNewsFor(subscriber))

@@ -213,7 +213,7 @@ export class TimerSchedule {
   #replace(path: string, ...timer: [Timer] | []): void {
     const timers = this.#timers
     let at = 0
-    for (let end = timers.length; at < end; ) {
+    for (let end = timers.length; at < end;) {
       const middle = (at + end) >> 1
       if ((timers[middle]?.path ?? path) < path) at = middle + 1
       else end = middle

@@ -32,7 +32,7 @@ export async function minimizeFailure(
   }
   // Pin each fault to the event that it hit, so that removing clients or faults does not move it.
   await fails({ faults: failed.faults.struck })
-  for (let before = -1; before !== sizeOf(best.plan); ) {
+  for (let before = -1; before !== sizeOf(best.plan);) {
     before = sizeOf(best.plan)
     await thin('faults')
     await thin('clients')

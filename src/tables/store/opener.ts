@@ -288,7 +288,7 @@ export class ConnectionManager implements Source {
 
   /** Waits for a connection and returns its client. Rejects with a ClientError. */
   async #connected(waitMs: number, signal?: AbortSignal): Promise<EtcdClient> {
-    for (const endsAt = performance.now() + waitMs; ; ) {
+    for (const endsAt = performance.now() + waitMs; ;) {
       if (this.#isClosed || signal?.aborted)
         throw new ClientError('Closed', 'the tables are closed')
       const isHeld = this.#holds > 0

@@ -73,7 +73,7 @@ const rowsIn = (folder: string): Span => startingWith(`${folder}/`)
 /** Lists all tables and queues. It reads one key of each, and skips to the next key prefix. */
 async function namesIn(run: TransactionRun): Promise<string[]> {
   const names: string[] = []
-  for (let from = ''; ; ) {
+  for (let from = ''; ;) {
     const span = { from, to: '~' }
     const [entry] = await run.peek(from, (snapshot) => snapshot.list(span, 1))
     if (entry === undefined) return names

@@ -66,7 +66,7 @@ export class FixedRevisionReader {
   async *pagesOf(folder: string): AsyncGenerator<readonly Pair[], void> {
     const { from, to } = startingWith(`${folder}/`)
     this.#cursor = from
-    for (const batches = new BatchSizer(); this.#cursor < to; )
+    for (const batches = new BatchSizer(); this.#cursor < to;)
       yield await batches.next((begin) => this.#nextPage(to, begin()))
   }
 

@@ -75,7 +75,7 @@ export async function pageOf(
     bytes += batch.length * batch.rowBytes
     return listed.length > batch.length || batch.budget.isSpent
   }
-  for (const batches = new BatchSizer(); left > 0 && bytes < PAGE_BYTES; )
+  for (const batches = new BatchSizer(); left > 0 && bytes < PAGE_BYTES;)
     if (!(await batches.next((begin) => addRows(begin())))) return { rows, count: await counted }
   const next = Buffer.from(last?.slice(folder.length) ?? '', 'latin1').toString('base64url')
   // Use a placeholder for the empty key, whose empty cursor would look like the end.

@@ -156,7 +156,7 @@ async function runFleet(scene: Scene, random: RandomState, callers: number): Pro
     if (isMixed)
       calls.push(call('a deletion', stores[0]!.clear(disposable.prefix), disposable.keys))
     const round = Promise.all(calls).then(() => true)
-    for (let isOver = false; !isOver; ) {
+    for (let isOver = false; !isOver;) {
       isOver = await Promise.race([round, sleep(POLL_INTERVAL_MS).then(() => false)])
       // Stop at once, because the retries of rejected reads can take minutes to simulate.
       const rejection = await rejectionOf(scene)

@@ -28,7 +28,7 @@ export async function shrink(asked, nodes, askBoth) {
     if (best === null && length >= asked.length) return null
   }
   for (let part = Math.ceil(best.requests.length / 2); part >= 1; part = Math.floor(part / 2))
-    for (let at = 0; at < best.requests.length - 1; ) {
+    for (let at = 0; at < best.requests.length - 1;) {
       const { requests } = best
       const without = [
         ...requests.slice(0, at),

@@ -6,7 +6,7 @@ const SECONDS_MAX = 300
 /** Returns the first truthy result of `attempt`. Errors count as "not yet". */
 export async function until(what, attempt) {
   let last = null
-  for (const end = performance.now() + SECONDS_MAX * 1000; performance.now() < end; ) {
+  for (const end = performance.now() + SECONDS_MAX * 1000; performance.now() < end;) {
     try {
       const result = await attempt()
       if (result) return result

@@ -61,7 +61,7 @@ const methods: Row = {
         const values = JSON.stringify(on.map((field: string) => row[field]))
         if (groups.get(values)?.push(key) === undefined) groups.set(values, [key])
       }
-      for (const left = [...groups]; left.length > 0; ) {
+      for (const left = [...groups]; left.length > 0;) {
         const compared = left.splice(0, ROWS_PER_CALL).map(async ([values, keys]) => {
           const found = await db.read(({ users }: Any) =>
             users.by[name].list({ equals: JSON.parse(values) }),

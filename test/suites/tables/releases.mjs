@@ -66,7 +66,7 @@ async function addFirstIndex() {
   let isAdded = false
   const keepPlacing = async (id) => {
     // The last write begins after the index is complete.
-    for (let isLast = false; !isLast; ) {
+    for (let isLast = false; !isLast;) {
       isLast = isAdded
       const city = `city ${++sets}`
       await old.call('place', id, city)

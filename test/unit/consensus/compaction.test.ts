@@ -45,7 +45,7 @@ function cluster(keepBytes = 1_000_000) {
       const request = { session: 1, seq: now, ackedThrough: 0, command: COMMAND }
       step('n1', { type: 'Propose', requests: [request] })
       if (rate === 0) link.length = 0
-      for (credit = Math.min(credit, 0) + rate; credit > 0 && link.length > 0; ) {
+      for (credit = Math.min(credit, 0) + rate; credit > 0 && link.length > 0;) {
         const message = link.shift()!
         if (message.type === 'AppendEntries') credit -= message.entries.length
         step('n3', { type: 'Receive', from: 'n1', message })

@@ -24,7 +24,7 @@ function leader(perTick = 1) {
     }
   }
   const run = (ms: number, eachTick = () => {}) => {
-    for (const end = now + ms; now < end; ) {
+    for (const end = now + ms; now < end;) {
       eachTick()
       pending.admit()
       const { own } = pending.take(Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY)

@@ -72,7 +72,7 @@ class Far {
 
   /** Runs until there is nothing left to do. */
   async run(): Promise<void> {
-    for (let quiet = 0; quiet < 3; ) {
+    for (let quiet = 0; quiet < 3;) {
       await Promise.resolve()
       const answers = this.#answers.splice(0)
       const tasks = this.#tasks.splice(0)

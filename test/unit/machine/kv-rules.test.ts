@@ -155,7 +155,7 @@ describe('compaction', () => {
     kv.compact(kv.machine.revision)
     let before = kv.machine.bytesHeld
     let most = 0
-    for (let more = true; more; ) {
+    for (let more = true; more;) {
       more = kv.machine.collect(64)
       most = Math.max(most, before - kv.machine.bytesHeld)
       before = kv.machine.bytesHeld

@@ -39,7 +39,7 @@ function setup(retention: Retention, bytesPerRevision = 0) {
     0,
   )
   const run = async (minutes: number) => {
-    for (const end = minute + minutes; minute < end; ) {
+    for (const end = minute + minutes; minute < end;) {
       apply(command.put(put({ key: 'k' })))
       for (const part of [0.25, 0.75]) {
         compaction.tick((minute + part) * MINUTE)

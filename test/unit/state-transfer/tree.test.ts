@@ -17,7 +17,7 @@ const NEVER_MORE = 1_000
 function cutsOf(content: Uint8Array): number[] {
   const cutter = new Cutter(SMALL)
   const cuts: number[] = []
-  for (let at = 0; at < content.length; ) {
+  for (let at = 0; at < content.length;) {
     const end = cutter.next(content, at)
     if (end === null) break
     cuts.push(end)
@@ -103,7 +103,7 @@ describe('the tree', () => {
       const expected = naive(content)
       expect(treeOf(content).digest).toBe(expected)
       const hasher = new TreeHasher(HASHING)
-      for (let at = 0; at < length; ) {
+      for (let at = 0; at < length;) {
         const end = Math.min(length, at + nextInt(random, 1, 300))
         hasher.update(content.subarray(at, end))
         at = end

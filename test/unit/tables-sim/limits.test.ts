@@ -152,7 +152,7 @@ describe('a program that never ends', () => {
       'a synchronous loop',
       async () => {
         await sleep(1)
-        for (const until = Date.now() + 1; Date.now() < until; );
+        for (const until = Date.now() + 1; Date.now() < until;);
       },
     ],
     [

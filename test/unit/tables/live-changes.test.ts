@@ -77,7 +77,7 @@ it('leaves no live query with an old result, whenever the changes come', {
         const expected = await writer.read((view) =>
           Promise.all(viewers.map(({ query }) => query(view))),
         )
-        for (let requests = 0; requests < store.requests; ) {
+        for (let requests = 0; requests < store.requests;) {
           requests = store.requests
           await settle().then(settle)
         }

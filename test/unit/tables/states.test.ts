@@ -65,7 +65,7 @@ it('pages through each state, with running jobs among the delayed ones', async (
   await pass(500, 250)
   const pages = async (state: JobListOptions['state']) => {
     const ids: string[] = []
-    for (let after: ListedJob | undefined; ; ) {
+    for (let after: ListedJob | undefined; ;) {
       const page = await list(db, { state, after, limit: 2 })
       // As the link to the next page has it.
       after = JSON.parse(JSON.stringify(page)).at(-1)

@@ -189,8 +189,7 @@ export class ArchiveWorkload {
       world.tell(() => `fault: ${fault} for ${ms} ms`)
       this.#struck.set(fault, (this.#struck.get(fault) ?? 0) + 1)
       this.#bucket.fault = fault
-      for (const end = world.now + ms; world.now < end && !cluster.isOver; )
-        await cluster.sleep(100)
+      for (const end = world.now + ms; world.now < end && !cluster.isOver;) await cluster.sleep(100)
       this.#bucket.fault = null
     }
   }

@@ -124,7 +124,7 @@ class BucketClient implements ObjectStore {
   }
 
   async *list(folder: string, { after = '' }: ListRange = {}): AsyncGenerator<ListedObject> {
-    for (let last = `${folder}/${after}`; ; ) {
+    for (let last = `${folder}/${after}`; ;) {
       const { pageKeys } = this.#limits
       const page = await this.#send(() =>
         [...this.#objects]

@@ -322,7 +322,7 @@ export class SharedArchiveWorkload {
     await cluster.sleep(3 * MINUTE_MS)
     for (const day of ['idle', 'busy'] as const) {
       const before = this.#requests
-      for (const end = cluster.world.now + 10 * MINUTE_MS; cluster.world.now < end; ) {
+      for (const end = cluster.world.now + 10 * MINUTE_MS; cluster.world.now < end;) {
         if (day === 'busy') await instance.write(++this.#writes)
         await cluster.sleep(900)
       }

@@ -112,7 +112,7 @@ export class Starvation {
     }).catch(runtime.fail)
     const writes = client.run(outageMsMax(cluster, this.#scene)).catch(runtime.fail)
 
-    for (const endsAt = world.now + forMs; world.now < endsAt; ) {
+    for (const endsAt = world.now + forMs; world.now < endsAt;) {
       const endRound = this.#beginRound()
       await cluster.sleep(Math.min(ROUND_MS, endsAt - world.now))
       await client.served()

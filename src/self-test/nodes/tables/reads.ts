@@ -66,7 +66,7 @@ export class DirectReads {
 
   async #embed(member: Member): Promise<void> {
     const cluster = this.#cluster
-    for (let served: SimProcess | null = null; await cluster.pause(60); ) {
+    for (let served: SimProcess | null = null; await cluster.pause(60);) {
       const { node, process } = member
       if (node === null || process === null || process === served) continue
       served = process
@@ -147,7 +147,7 @@ export class DirectReads {
     const listed = async ({ peerUrl }: Member) =>
       (await etcd.memberList()).members.find(({ peerURLs }) => peerURLs.includes(peerUrl))
     await cluster.until('the cluster serves', () => etcd.memberList())
-    for (let n = plan.members; await cluster.pause(600); ) {
+    for (let n = plan.members; await cluster.pause(600);) {
       const some = cluster.one(...members)
       if (n < plan.members + SPARE_MACHINES && world.chance(members.length < 3 ? 0.7 : 0.4)) {
         const initial = Array.from({ length: ++n }, (_, at) => at + 1)

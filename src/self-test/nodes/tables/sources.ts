@@ -38,7 +38,7 @@ export async function embedInMember(
   serve: StartInstance,
   goesOn: () => Promise<boolean>,
 ): Promise<void> {
-  for (let served: SimProcess | null = null; await goesOn(); ) {
+  for (let served: SimProcess | null = null; await goesOn();) {
     const { node, process } = member
     if (node === null || process === null || process === served) continue
     served = process

@@ -25,7 +25,7 @@ const byClient = (): Flows => ({ leads: new Map(), of: ({ session }) => [`${sess
 /** Returns the first batches. */
 function batchesOf(queue: Request[], count: number, flows = byClient()): (readonly Request[])[] {
   const batches: (readonly Request[])[] = []
-  for (let rest = queue; rest.length > 0 && batches.length < count; ) {
+  for (let rest = queue; rest.length > 0 && batches.length < count;) {
     const cut = cutBatch(rest, bounds, flows)
     batches.push(cut.batch)
     rest = cut.rest

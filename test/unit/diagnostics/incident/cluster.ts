@@ -86,7 +86,7 @@ export class RecordedCluster {
   }
 
   run(ms: number): void {
-    for (const endMs = this.nowMs + ms; this.nowMs < endMs; ) {
+    for (const endMs = this.nowMs + ms; this.nowMs < endMs;) {
       this.nowMs += TICK_MS
       for (const node of this.nodes) {
         if (node.life === 'up') node.delays.timerSet(this.nowMs, this.nowMs + TICK_MS)

@@ -128,7 +128,7 @@ export function couple(options: Partial<ConnectionOptions> = {}): {
     ...options,
   })
   const run = () => {
-    for (let isQuiet = false; !isQuiet; ) {
+    for (let isQuiet = false; !isQuiet;) {
       const there = drain(client)
       server.receive(there)
       const back = drain(server)

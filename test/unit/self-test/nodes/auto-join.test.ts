@@ -57,7 +57,7 @@ describe('a node that joins by itself', { tags: ['slow'] }, () => {
       for (const member of [...fleet.peers, ...fleet.peers]) {
         fleet.takeVolume(member)
         member.start()
-        for (const until = cluster.world.now + 30_000; !fleet.peers.every(isReady); ) {
+        for (const until = cluster.world.now + 30_000; !fleet.peers.every(isReady);) {
           expect(cluster.world.now).toBeLessThan(until)
           if (member.node?.status.readiness.hasStarted) expect(isReady(member)).toBe(true)
           await cluster.sleep(1)

@@ -69,7 +69,7 @@ describe.for(['restored', 'forced'] as const)('a %s member', (how) => {
       const rewind = await RECOVERIES[how](member)
       const stride = process.env.QUORATE_TESTS === 'all' ? 1 : 5
       let steps = 0
-      for (let hasCrashed = true; hasCrashed; ) {
+      for (let hasCrashed = true; hasCrashed;) {
         steps += stride
         member.kill('power')
         rewind()

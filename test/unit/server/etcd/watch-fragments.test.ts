@@ -43,7 +43,7 @@ function deleted(count: number, isGateway = false) {
     stream.take({ requestUnion: { $case: 'createRequest', value } })
   }
   const read = (responses: number) => {
-    for (let i = 0; i < responses; i++) for (stream.drained(); tasks.length > 0; ) tasks.shift()?.()
+    for (let i = 0; i < responses; i++) for (stream.drained(); tasks.length > 0;) tasks.shift()?.()
   }
   watch({ watchId: 1, key: b('a'), rangeEnd: b('b'), prevKv: true, fragment: true })
   read(3)
