@@ -43,8 +43,8 @@ export const BUGS: Bugs = {
   },
   'lock-retry-does-not-write': {
     file: 'server/etcd/concurrency/lock-order.ts',
-    find: 'const rewrite = [putOp(key, value, lease), getOp(key)]',
-    replace: 'const rewrite = [getOp(key)]',
+    find: 'createdAt(key, rev), [putOp(key, value, lease)])',
+    replace: 'createdAt(key, rev), [])',
     why: 'A cancelled Lock deletes the key with which its retry holds the lock (this happened).',
     caughtBy: {
       test: { file: 'server/etcd/concurrency.test.ts', title: 'with which a retry holds' },

@@ -69,9 +69,11 @@ export async function acquire(
 ): Promise<{ readonly place: LockPosition; readonly revision: number }> {
   const keys = new Keyspace(parts, context)
   const lease = await leaseOf(parts, request.lease, context)
-  const joining = joinQueue(keys, { ...request, lease })
+  const joining = joinQueue(keys, context, { ...request, lease })
   const place = await (lease === request.lease ? joining : joining.catch(failAfterWrite))
   try {
+    // Leave without a read, so that the deletion precedes the rewrite of a retry.
+    if (isAbandoned(context)) throw callerDisconnected()
     const revision = place.isAlone
       ? place.written
       : await awaitTurn(parts, keys, place, signalOf(context))
@@ -96,18 +98,35 @@ async function leaseOf(parts: CommandParts, asked: string, context: CommandCall)
   return LeaseGrantResponse.decode(response).ID
 }
 
-/** Creates the lease's key at the end of the queue. An existing key is rewritten in its position. */
+/**
+ * Creates the lease's key at the end of the queue. An existing key is rewritten in its position.
+ *
+ * The rewrite is a second transaction, which an abandoned call omits. Otherwise:
+ * 1. Commits are slow. The client cancels its call, retries, and cancels the retry too.
+ * 2. The first call creates the key, and the retry rewrites it.
+ * 3. Neither call may delete the key, so it blocks the queue although nobody holds the lock.
+ */
 async function joinQueue(
   keys: Keyspace,
+  context: CallContext,
   { name, lease, value }: LockRequest,
 ): Promise<LockPosition> {
   const prefix = prefixOf(name)
   const key = concat([prefix, Buffer.from(BigInt(lease).toString(16))])
   const create = [putOp(key, value ?? EMPTY, lease), countOp(prefix)]
-  const rewrite = [putOp(key, value, lease), getOp(key)]
-  const { succeeded, revision, kv, count } = await keys.txn(createdAt(key, 0), create, rewrite)
-  const rev = kv?.createRevision ?? revision
-  return { prefix, key, rev, lease, written: revision, isAlone: succeeded && count === 1 }
+  for (;;) {
+    const { succeeded, revision, kv, count } = await keys.txn(createdAt(key, 0), create, [
+      getOp(key),
+    ])
+    if (succeeded || kv === null)
+      return { prefix, key, rev: revision, lease, written: revision, isAlone: count === 1 }
+    if (isAbandoned(context)) throw callerDisconnected()
+    const rev = kv.createRevision
+    const rewrite = await keys.txn(createdAt(key, rev), [putOp(key, value, lease)])
+    // If an earlier call has deleted the key meanwhile, create it again.
+    if (rewrite.succeeded)
+      return { prefix, key, rev, lease, written: rewrite.revision, isAlone: false }
+  }
 }
 
 /** Waits until this key is the oldest under the prefix, and returns the revision at that point. */

@@ -215,11 +215,14 @@ describe.each([
     const route = at.member.routes.find((one) => one.method.path === method.path)
     if (route?.kind !== 'unary') throw new Error('no such route')
     const ended = refusal(route.handler(request(lease), call as never))
+    const abandon = () => {
+      call.cancelled = true
+      for (const callback of callbacks) callback()
+    }
     const cancel = async () => {
       const { backend } = at.member
       const { submit } = backend
-      call.cancelled = true
-      for (const callback of callbacks) callback()
+      abandon()
       const resume = await new Promise<() => void>((paused) => {
         backend.submit = async (bytes, ...rest) => {
           // Only the cleanup compares a mod revision.
@@ -237,7 +240,7 @@ describe.each([
         expect(await ended).toMatch(/^1 /)
       }
     }
-    return { ended, cancel }
+    return { ended, abandon, cancel }
   }
 
   it.each(['0', '1'])('releases a free lock with the lease %s', async (lease) => {
@@ -288,6 +291,41 @@ describe.each([
     expect(await queue()).toEqual(['l/1', 'l/2'])
     await (await retry.cancel())()
     expect(await queue()).toEqual(['l/2'])
+  })
+
+  it('releases a free lock if its retry is cancelled during the commit', async () => {
+    const cleanUp = await start('1').cancel()
+    const retry = start('1')
+    retry.abandon()
+    expect(await retry.ended).toMatch(/^1 /)
+    await cleanUp()
+    expect(await queue()).toEqual([])
+  })
+
+  it('leaves the position of a waiting call alone if it is cancelled during the commit', async () => {
+    await lock('l', '2')
+    const waiting = start('1')
+    await waiters(1)
+    const late = start('1')
+    late.abandon()
+    expect(await late.ended).toMatch(/^1 /)
+    await unlock(b('l/2'))
+    expect(await waiting.ended).toBe('null')
+  })
+
+  it('does not fail a retry that has found its key but not rewritten it', async () => {
+    const cleanUp = await start('1').cancel()
+    const { backend } = at.member
+    const { submit } = backend
+    backend.submit = async (...command) => {
+      backend.submit = submit
+      const found = await submit(...command)
+      await cleanUp()
+      expect(await queue()).toEqual([])
+      return found
+    }
+    expect(await start('1').ended).toBe('null')
+    expect(await queue()).toEqual(['l/1'])
   })
 
   it('leaves the queue of a full store', async () => {
