@@ -10,7 +10,7 @@ import type { Node } from '../node.js'
  */
 const LASTING_S = 15
 
-export function overloadProblems({ requests, members, name }: Node): Problem[] {
+export function overloadProblems({ requests, members, name }: Node, isPublic: boolean): Problem[] {
   const waiting = Object.values(requests.queues)
     .filter(({ busyMs }) => busyMs >= LASTING_S * 1_000)
     .flatMap((queue) => queue.requesters())
@@ -23,11 +23,12 @@ export function overloadProblems({ requests, members, name }: Node): Problem[] {
   const host = mostFrequent(calls.map((call) => call.host))
   const ofHost = calls.filter((call) => call.host === host)
   const method = mostFrequent(ofHost.map((call) => call.method))
+  const caller = isPublic ? `named in the log of ${member}` : host
   return [
     problem('overloaded', {
       member,
       what: `costly requests to ${member} have been queueing for more than ${LASTING_S} s`,
-      cause: `the busiest caller is ${host}, with ${ofHost.length} of ${calls.length} waiting requests, mostly ${method}`,
+      cause: `the busiest caller is ${caller}, with ${ofHost.length} of ${calls.length} waiting requests, mostly ${method}`,
       next: 'make that caller read in pages, reuse its login and back off between retries, or give the node more CPU and memory',
     }),
   ]

@@ -50,8 +50,8 @@ export class Problems {
     this.#slowPrimary = new SlowPrimaryDetector(node)
   }
 
-  /** Returns the current problems, the critical ones first. */
-  list(): Problem[] {
+  /** Returns the current problems, the critical ones first. A public list names no client's address. */
+  list({ isPublic = false }: { readonly isPublic?: boolean } = {}): Problem[] {
     const node = this.#node
     return [
       ...memberProblems(node, this.#newcomers),
@@ -62,7 +62,7 @@ export class Problems {
       ...clientListProblems(node),
       ...dataProblems(node),
       ...(node.data.archiver?.problems() ?? []),
-      ...overloadProblems(node),
+      ...overloadProblems(node, isPublic),
       ...securityProblems(node),
       ...bootstrapFlagProblems(node),
       ...this.secondCluster.problems(),

@@ -56,6 +56,31 @@ test('status and metrics report a lasting overload with its method and busiest c
     expect(overloads()).toEqual([])
   }))
 
+test.each([
+  ['raft', true],
+  ['pbft', false],
+] as const)('over %s, the status names the busiest caller: %s', (protocol, isNamed) =>
+  played({ protocol }, async ({ leader }) => {
+    const { status, requests } = leader.node!
+    const warnings: string[] = []
+    status.problems.follow((warning) => warnings.push(warning))
+    const unblock = block(leader)
+    const needs = { slot: true, responseBytes: 0, heldBytes: 0 }
+    const read = requests.queues.reads.run(
+      { ...THIS_NODE, peer: '10.1.2.3:4' },
+      needs,
+      async () => {},
+    )
+    await sleep(18_000)
+    const report = status.report()
+    expect(report.warnings.join()).toContain('the busiest caller is')
+    expect(JSON.stringify(report).includes('10.1.2.3')).toBe(isNamed)
+    expect(warnings.join()).toContain('the busiest caller is 10.1.2.3,')
+    unblock()
+    await read
+  }),
+)
+
 test('a caller that cannot log in learns of a queue of logins, but not who causes it', () =>
   played({ members: 1 }, async ({ leader }) => {
     const { status, requests } = leader.node!
