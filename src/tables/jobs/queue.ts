@@ -9,6 +9,7 @@ import { deadFolderOf, deadPathOf, pathOf } from '../format/paths.js'
 import { dateOf } from '../format/timers.js'
 import { rejectJobFilters } from '../rows/query.js'
 import { type TransactionScope, warnOfUnstoredDefaults } from '../rows/rows.js'
+import { rejectStrippedFields } from '../rows/stripped.js'
 import { countJobs, listDead, listJobs } from './states.js'
 
 export function jobsOf(
@@ -27,8 +28,9 @@ export function jobsOf(
       const place = { table: queue, key: id }
       if (!types.isDate(at) || Number.isNaN(at.getTime()))
         throw new TablesError('Invalid', '`at` must be a valid Date', place)
-      const { members, unstored } = encodeJobData(data, schema, place)
-      warnOfUnstoredDefaults(scope, queue, unstored)
+      const { members, stored } = encodeJobData(data, schema, place)
+      if (schema !== undefined && stored.isInput) rejectStrippedFields(stored, data, schema, place)
+      warnOfUnstoredDefaults(scope, queue, stored.unstored)
       const text = `{"due":"${dateOf(at.getTime())}",${members}}`
       transaction.add(pathOf(queue, key), text, key !== id)
       return key

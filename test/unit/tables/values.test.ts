@@ -1,9 +1,11 @@
 /** A row keeps its values: between reads, when it is written back, and across releases of a schema. */
 import { randomUUID } from 'node:crypto'
 import fc from 'fast-check'
+import * as v from 'valibot'
 import { describe, expect, it } from 'vitest'
 import { z } from 'zod'
-import { queue, table, testTables } from '../../../src/tables/index.js'
+import { z as z3 } from 'zod/v3'
+import { queue, type Schema, table, testTables } from '../../../src/tables/index.js'
 import { SharedStore, warnings } from './support.js'
 
 const AT = new Date('2030-01-01T00:00:00.000Z')
@@ -49,6 +51,97 @@ describe('the output of a schema', () => {
     for (const key of ['a', 'b', 'a']) await db.write(({ rows }) => rows.set(key, '7'))
     expect(await db.read(({ rows }) => rows.get('a'))).toBe(output)
     expect(warned).toEqual([[expect.stringMatching('rows stores the input'), 'QuorateWarning']])
+  })
+})
+
+describe('a value that is stored as the input of its schema', () => {
+  const split = (text: string) => text.split(',')
+  const tags = z.string().transform(split)
+  const refusal = (field: string) => ({
+    kind: 'Invalid',
+    message: expect.stringContaining(`${field} is not read by the schema`),
+  })
+  class Account {
+    readonly #row: object
+    constructor(row: object) {
+      this.#row = row
+    }
+    get fieldCount(): number {
+      return Object.keys(this.#row).length
+    }
+  }
+
+  it.each<[string, Schema<unknown>]>([
+    ['zod', z.object({ id: z.string().default(randomUUID), items: z.array(z.object({ tags })) })],
+    ['zod 3', z3.object({ items: z3.array(z3.object({ tags: z3.string().transform(split) })) })],
+    [
+      'valibot',
+      v.object({ items: v.array(v.object({ tags: v.pipe(v.string(), v.transform(split)) })) }),
+    ],
+    ['a class', z.object({ items: z.array(z.object({ tags })) }).transform((x) => new Account(x))],
+  ])('is rejected by set, update and add with a field that %s strips', async (_name, schema) => {
+    warnings()
+    const store = new SharedStore()
+    const db = store.open({ rows: table(schema), jobs: queue(schema) })
+    const good = { items: [{ tags: 'a' }] }
+    await db.write(({ rows, jobs }) => [rows.set('k', good), jobs.add(good)])
+    const before = await store.dump()
+    for (const [field, body] of [
+      ['value.password', { items: [{ tags: 'b' }], password: 'secret' }],
+      ['value.items.isAdmin', { items: [{ tags: 'b' }, { tags: 'c', isAdmin: true }] }],
+    ] as const) {
+      const expected = refusal(field)
+      await expect(db.write(({ rows }) => rows.set('k', body))).rejects.toMatchObject(expected)
+      await expect(db.write(({ jobs }) => jobs.add(body))).rejects.toMatchObject(expected)
+      const update = db.write(({ rows }) => rows.update('k', body as never))
+      await expect(update).rejects.toMatchObject(expected)
+    }
+    expect(await store.dump()).toEqual(before)
+  })
+
+  it('keeps the fields of another release in an update', async () => {
+    warnings()
+    const store = new SharedStore()
+    const newer = { tags: 'a', more: 1, home: { city: 'x', zip: 1 } }
+    await store.open({ rows: table() }).write(({ rows }) => rows.set('k', newer))
+    const db = store.open({ rows: table(z.object({ tags, home: z.object({ city: z.string() }) })) })
+    await db.write(({ rows }) => rows.update('k', { home: { city: 'y' } }))
+    const raw = await db.read(({ rows }) => rows.raw.get('k'))
+    expect(raw).toEqual({ ...newer, home: { city: 'y', zip: 1 } })
+  })
+
+  const withMeta = z.object({ tags, meta: z.unknown() })
+  const meta = { meta: { a: 1, b: { c: 2 } } }
+  const plan = z.object({ tags, plan_id: z.string().catch('free') })
+  it.each<[string, Schema<unknown>, object]>([
+    ['is renamed', plan.transform((x) => ({ plan: x.plan_id })), { plan_id: 'free' }],
+    ['a loose object accepts', z.looseObject({ tags }).transform((x) => x.tags), meta],
+    ['is passed through', withMeta, meta],
+    ['is passed into a class', withMeta.transform((x) => new Account(x)), meta],
+    ['is passed into a Map', withMeta.transform((x) => new Map([[randomUUID(), x]])), meta],
+    [
+      'is checked in part, and renamed',
+      withMeta.refine((x) => Object(x.meta).a > 0).transform((x) => ({ data: x.meta })),
+      meta,
+    ],
+    ['is derived', z.object({ tags }).transform((x) => ({ ...x, n: x.tags.length })), { n: 7 }],
+    ['is null', z.object({ tags }), { old: null }],
+    [
+      'matters only later',
+      z.object({ until: z.number(), tags }).transform((x) => ({ over: Date.now() > x.until })),
+      { until: 8e15 },
+    ],
+    [
+      'matters by its presence',
+      z.any().transform((x) => ({ tags: split(x.tags), size: Object.keys(x).length })),
+      { more: 1 },
+    ],
+  ])('may have a field that %s', async (_name, schema, fields) => {
+    warnings()
+    const db = testTables({ rows: table(schema) })
+    await db.write(({ rows }) => rows.set('k', { tags: 'a', ...fields }))
+    const raw = await db.read(({ rows }) => rows.raw.get('k'))
+    expect(Object.keys(Object(raw))).toEqual(expect.arrayContaining(Object.keys(fields)))
   })
 })
 
