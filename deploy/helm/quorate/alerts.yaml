@@ -170,7 +170,7 @@ groups:
         annotations:
           summary: 'Costly requests are queueing at {{ $labels.instance }}'
           description: >-
-            `quorate status` names the busiest caller. See docs/something-is-wrong.md#overloaded
+            The member's log names the busiest caller. See docs/something-is-wrong.md#overloaded
       - alert: QuorateBackupFailed
         expr: quorate_problem{kind="backup-failed"} == 1
         for: 15m

@@ -23,12 +23,14 @@ export function overloadProblems({ requests, members, name }: Node, isPublic: bo
   const host = mostFrequent(calls.map((call) => call.host))
   const ofHost = calls.filter((call) => call.host === host)
   const method = mostFrequent(ofHost.map((call) => call.method))
-  const caller = isPublic ? `named in the log of ${member}` : host
+  const cause = isPublic
+    ? `${calls.length} requests are waiting, and the log of ${member} names the caller that was the busiest at first`
+    : `the busiest caller is ${host}, with ${ofHost.length} of ${calls.length} waiting requests, mostly ${method}`
   return [
     problem('overloaded', {
       member,
       what: `costly requests to ${member} have been queueing for more than ${LASTING_S} s`,
-      cause: `the busiest caller is ${caller}, with ${ofHost.length} of ${calls.length} waiting requests, mostly ${method}`,
+      cause,
       next: 'make that caller read in pages, reuse its login and back off between retries, or give the node more CPU and memory',
     }),
   ]

@@ -73,7 +73,7 @@ test.each([
     )
     await sleep(18_000)
     const report = status.report()
-    expect(report.warnings.join()).toContain('the busiest caller is')
+    expect(report.warnings.join()).toContain('have been queueing')
     expect(JSON.stringify(report).includes('10.1.2.3')).toBe(isNamed)
     expect(warnings.join()).toContain('the busiest caller is 10.1.2.3,')
     unblock()
