@@ -27,20 +27,25 @@ export function rejectStrippedFields(
   )
   if (unread.length === 0) return
   const probe = probeSchema(row, schema, place)
-  // A field of the output, such as a derived one, is not secret. It may be written back.
-  const isReturned = (path: Path) =>
-    path.reduce((holder, step) => Object(holder)[step], probe.output) !== undefined
+  const hasNoEffect = (path: Path) =>
+    probe.isSameWith(applyEdits(row, [{ path, value: undefined }]), PROBE_REPETITIONS)
   const stripped = unread
-    .filter((path) => !isReturned(path))
+    .filter((path) => !isReturned(probe.output, path))
     .slice(0, PROBED_FIELDS_MAX)
-    .find((path) =>
-      probe.isSameWith(applyEdits(row, [{ path, value: undefined }]), PROBE_REPETITIONS),
-    )
+    .find((path) => probe.budget.allowsSearch && hasNoEffect(path))
   if (stripped === undefined) return
   const message =
     `${fieldNameOf(stripped)} is not read by the schema, but would be stored, because the schema's ` +
-    'output cannot be stored or would change again: remove that field, or declare it in the schema'
+    'output cannot be stored or would change again: declare that field in the schema, or remove it if no read needs it'
   throw new TablesError('Invalid', message, place)
+}
+
+/** True for a field of the output, also a getter of a class. The application may write it back. */
+function isReturned(output: unknown, path: Path): boolean {
+  const holder = valueAt(output, path.slice(0, -1))
+  const name = String(path.at(-1))
+  if (typeof holder !== 'object' || holder === null) return false
+  return Object.hasOwn(holder, name) || (name in holder && !(name in Object.prototype))
 }
 
 /**

@@ -110,6 +110,22 @@ describe('a value that is stored as the input of its schema', () => {
     expect(raw).toEqual({ ...newer, home: { city: 'y', zip: 1 } })
   })
 
+  it.each(['toString', '__proto__'])('is rejected with a field named %s', async (name) => {
+    const db = testTables({ rows: table(z.object({ tags })) })
+    const write = db.write(({ rows }) => rows.set('k', { tags: 'a', [name]: { isAdmin: true } }))
+    await expect(write).rejects.toMatchObject(refusal(`value.${name}`))
+  })
+
+  it('is not needed for a job whose schema only coerces a Date', async () => {
+    const store = new SharedStore()
+    const db = store.open({ jobs: queue(z.object({ at: z.coerce.date() })) })
+    const body = { at: AT.toJSON(), password: 'secret' }
+    await db.write(({ jobs }) => jobs.add(body))
+    const [job] = await db.read(({ jobs }) => jobs.list({ state: 'waiting' }))
+    expect(job?.data).toEqual({ at: AT })
+    expect(JSON.stringify(await store.dump())).not.toContain('secret')
+  })
+
   const withMeta = z.object({ tags, meta: z.unknown() })
   const meta = { meta: { a: 1, b: { c: 2 } } }
   const plan = z.object({ tags, plan_id: z.string().catch('free') })
@@ -125,6 +141,22 @@ describe('a value that is stored as the input of its schema', () => {
       meta,
     ],
     ['is derived', z.object({ tags }).transform((x) => ({ ...x, n: x.tags.length })), { n: 7 }],
+    [
+      'is one of many in a large row',
+      withMeta
+        .extend({ list: z.array(z.number()) })
+        .refine((x) => Object(x.meta).a0 === 0)
+        .transform((x) => ({ data: x.meta, list: x.list })),
+      {
+        meta: Object.fromEntries(Array.from({ length: 33 }, (_, n) => [`a${n}`, n])),
+        list: Array(1_500).fill(0),
+      },
+    ],
+    [
+      'is a getter of the class',
+      z.object({ tags }).transform((x) => new Account(x)),
+      { fieldCount: 1 },
+    ],
     ['is null', z.object({ tags }), { old: null }],
     [
       'matters only later',
