@@ -40,6 +40,8 @@ export class RestoreWorkload {
   /** The highest term that a leader has given its application: before the last recovery, and ever. */
   readonly #terms = { before: -1, ever: -1 }
   #isForced = false
+  /** The number of members that the operator has yet to start. */
+  #startsPending = 0
 
   constructor(cluster: Cluster, struck: Map<string, number>) {
     this.#cluster = cluster
@@ -55,6 +57,8 @@ export class RestoreWorkload {
 
   async judge(): Promise<void> {
     const cluster = this.#cluster
+    // A member that started after the judgement would never be stopped.
+    await cluster.until('the operator starts every member', () => this.#startsPending === 0)
     const client = cluster.etcd('judge')
     await cluster.until('a write succeeds', () => this.#write(client))
     await cluster.until(
@@ -201,8 +205,10 @@ export class RestoreWorkload {
   async #start(member: Member, afterMs: number): Promise<void> {
     const cluster = this.#cluster
     const { config } = member
+    this.#startsPending++
     // The operator takes longer than the members' clocks are apart.
     await cluster.sleep(300 + afterMs)
+    this.#startsPending--
     if (member.config !== config) return
     member.isSupervised = true
     member.start()

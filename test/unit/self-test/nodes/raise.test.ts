@@ -5,6 +5,7 @@ import { EtcdClient } from '../../../../src/client/etcd/client.js'
 import { listArchive } from '../../../../src/node/archive/survey.js'
 import type { ArchiveConfig } from '../../../../src/node/config.js'
 import { locationOf } from '../../../../src/node/rules/location.js'
+import { MODES } from '../../../../src/self-test/modes.js'
 import {
   BUCKET_URL,
   bucketSnapshot,
@@ -20,6 +21,7 @@ import {
 import { backupOf, restoreAtNextStart } from '../../../../src/self-test/nodes/backups.js'
 import { type Cluster, DATA_DIR } from '../../../../src/self-test/nodes/cluster.js'
 import type { Member } from '../../../../src/self-test/nodes/member.js'
+import { runNodes } from '../../../../src/self-test/nodes/run.js'
 import { SimProcess } from '../../../../src/self-test/nodes/runtime.js'
 import { simulated } from './simulated.js'
 
@@ -310,4 +312,12 @@ describe('the archive', () => {
       expect([await writesAt({ revision: second }), await writesAt({})]).toEqual([upTo(2), upTo(3)])
     }),
   )
+})
+
+it('a run ends cleanly when the operator restores just before its end', {
+  tags: 'slow',
+}, async () => {
+  const { protocol, forMs, faults } = MODES['raft-restores']
+  const { failure } = await runNodes({ protocol, forMs, faults, seed: 271090350 })
+  expect(failure).toBeNull()
 })
