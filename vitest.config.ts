@@ -29,7 +29,11 @@ const QUICK_FLAGS = command.includes('!slow') ? ['--no-turbo-inlining', '--singl
 const shared: TestUserConfig = {
   deps: { interopDefault: false },
   server: { deps: { external: [COMPILED] } },
-  setupFiles: ['test/support/equal-bytes.ts', 'test/support/property-seed.ts'],
+  setupFiles: [
+    'test/support/equal-bytes.ts',
+    'test/support/property-seed.ts',
+    'test/support/unstub.ts',
+  ],
   tags: [
     { name: 'slow', description: 'Takes half a second or more. `npm test` leaves it out.' },
     {
