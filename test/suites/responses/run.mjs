@@ -17,7 +17,6 @@ const [RESPONSE, JSON_RESPONSE, WATCHED_REVISION] = [256, 32, 48]
 /** With its key and fields, such a value takes just under 1 MiB of a response. */
 const VALUE = Buffer.alloc(MIB - 500, 'v')
 const TIMEOUT_MS = 300_000
-const TOO_LARGE = { code: Code.RESOURCE_EXHAUSTED, message: /too large|larger than/ }
 
 const chart = parse(
   readFileSync(new URL('../../../deploy/helm/quorate/values.yaml', import.meta.url), 'utf8'),
@@ -104,7 +103,10 @@ for (const [name, transport, limit, watchLimit] of [
     await trial.fill(limit + 1)
     for (const read of Object.values(READS)) {
       await trial.serves(transport, read(limit), limit)
-      await rejects(trial.mib(transport, read(limit + 1)), TOO_LARGE)
+      const call = read(limit + 1)
+      // The JSON port does not know whether a Txn has written, so it never invites a retry.
+      const code = transport === json && call[0] === 'Txn' ? Code.UNKNOWN : Code.RESOURCE_EXHAUSTED
+      await rejects(trial.mib(transport, call), { code, message: /too large|larger than/ })
     }
   })
   CASES.set(`${name}: ${limit} MiB of small keys`, async (trial) => {
