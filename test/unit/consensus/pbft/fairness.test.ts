@@ -360,6 +360,19 @@ describe('a faulty backup', () => {
     expect(scene.state.waiting.size).toBe(0)
   })
 
+  it('causes none if the next primary got the small commands while it was a backup', () => {
+    const scene = slowScene({ batchBytesMax: 5_000 })
+    const large = scene.signed(FAULTY_KEY, 5 * T, 4_000)
+    const small = large.map((one) => ({ ...one, command: new Uint8Array(1) }))
+    scene.forward('n4', 'n2', large)
+    scene.forward('n3', 'n2', small)
+    scene.propose(['n3', 'n4'], small)
+    scene.cluster.replica('n1').crash()
+    for (let tick = 0; tick < 20 * T && scene.state.view === 0; tick++) scene.cluster.pass(1)
+    scene.cluster.pass(T)
+    expect([scene.state.view, scene.state.waiting.size]).toEqual([1, 0])
+  })
+
   it('causes none with a shorter command whose signatures make it too large for a batch', () => {
     const scene = slowScene({ batchBytesMax: 5_000 })
     const large = scene.signed(FAULTY_KEY, 3, 9_000)
