@@ -143,6 +143,23 @@ it('an update removes an unnamed field only if it is rejected, or of the variant
   expect(Math.min(seen.kept, seen.overrides)).toBeGreaterThan(0)
 })
 
+it('an update that removes one old name keeps a value that another name hides', async () => {
+  const store = new SharedStore()
+  const stored = { mail: 'a@example.com', name: 'Ann', nickname: 'Annie' }
+  await store.open({ rows: table() }).write(({ rows }) => rows.set('k', stored))
+  const schema = z.preprocess(
+    (row: Row) => ({ email: row.email ?? row.mail, name: row.nickname ?? row.name }),
+    z.object({ email: z.string(), name: z.string() }),
+  )
+  const db = store.open({ rows: table(schema) })
+  await db.write(({ rows }) => rows.update('k', { mail: undefined }))
+  expect(await db.read(({ rows }) => rows.raw.get('k'))).toEqual({
+    email: 'a@example.com',
+    name: 'Ann',
+    nickname: 'Annie',
+  })
+})
+
 it('an update without fields changes none', { tags: 'slow' }, () =>
   holds(async (drawn) => {
     await using opened = await open(drawn)
