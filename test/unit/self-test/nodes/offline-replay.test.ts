@@ -11,10 +11,11 @@ import {
 } from '../../../../src/cli/machine/history.js'
 import type { MachineModule } from '../../../../src/cli/machine/module.js'
 import { Replay, type Step } from '../../../../src/cli/machine/replay.js'
+import { inspect, recordsOf } from '../../../../src/cli/wal-view/wal-view.js'
 import { decodeCommitMark } from '../../../../src/consensus/commit-mark.js'
-import type { Entry } from '../../../../src/consensus/contract.js'
+import type { Entry, Request } from '../../../../src/consensus/contract.js'
 import { decodeKeyChange } from '../../../../src/consensus/key-change.js'
-import type { ProtocolName } from '../../../../src/consensus/protocols.js'
+import { type ProtocolName, protocols } from '../../../../src/consensus/protocols.js'
 import type { StateMachine } from '../../../../src/machine/state-machine.js'
 import { type Cluster, DATA_DIR } from '../../../../src/self-test/nodes/cluster.js'
 import { injectFaults } from '../../../../src/self-test/nodes/faults.js'
@@ -129,11 +130,11 @@ async function run(protocol: ProtocolName, seed: number) {
     const buy = async () => {
       while (await cluster.pause(protocol === 'raft' ? 60 : 120)) await scene.tryToBuy()
     }
-    const inspect = async () => {
+    const copyRunning = async () => {
       while (await cluster.pause(1_000)) copy(cluster.one(...members), 'running node')
     }
     const operator = new (protocol === 'raft' ? Operator : ReplicaOperator)(cluster)
-    const work = [buy(), buy(), inspect(), operator.work(), injectFaults(cluster, new Map())]
+    const work = [buy(), buy(), copyRunning(), operator.work(), injectFaults(cluster, new Map())]
     await cluster.sleep(FAULTS_MS)
     cluster.healedAt = world.now
     cluster.network.heal()
@@ -148,26 +149,42 @@ async function run(protocol: ProtocolName, seed: number) {
   return { executed, copies }
 }
 
+const isKeyChange = ({ enables, command }: Request) => enables && decodeKeyChange(command) !== null
+
 function situationsIn(entries: readonly Entry[]): Situation[] {
   const requests = entries.flatMap((entry) => entry.requests)
   const commands = requests.filter((one) => one.session > 0 && !one.enables && !one.readOnly)
   const ids = new Set(commands.map(({ session, seq }) => `${session} ${seq}`))
   const changesMembers =
     entries.some((entry) => entry.index > 1 && Object(entry).configuration) ||
-    requests.some(({ enables, command }) => enables && decodeKeyChange(command) !== null)
+    requests.some(isKeyChange)
   return [
     ...(ids.size < commands.length ? (['retried command'] as const) : []),
     ...(changesMembers ? (['membership change'] as const) : []),
   ]
 }
 
-async function historyOf({ files }: Copy): Promise<History> {
+async function inDirectory<T>({ files }: Copy, read: (dir: string) => Promise<T>): Promise<T> {
   const dir = mkdtempSync(join(tmpdir(), 'quorate-replay-'))
   for (const [path, bytes] of files) {
     mkdirSync(dirname(join(dir, path)), { recursive: true })
     writeFileSync(join(dir, path), bytes)
   }
-  return readHistory(openDirectory(dir)).finally(() => rmSync(dir, { recursive: true }))
+  return read(dir).finally(() => rmSync(dir, { recursive: true }))
+}
+
+const historyOf = (copy: Copy): Promise<History> =>
+  inDirectory(copy, (dir) => readHistory(openDirectory(dir)))
+
+/** Whether a PBFT replica's batch at this index changes the members. A restart waits before it. */
+async function changesReplicasAt(copy: Copy, index: number): Promise<boolean> {
+  const { recovered } = await inDirectory(copy, (dir) => inspect(join(dir, 'wal')))
+  return recordsOf(recovered, protocols.pbft).some(
+    (record) =>
+      (record.type === 'Accepted' || record.type === 'Body') &&
+      (record.type === 'Body' ? record : record.proposed).index === index &&
+      record.batch?.requests.some(isKeyChange),
+  )
 }
 
 /** Replays a copy from each of its starts, and returns the situations that it had. */
@@ -184,7 +201,11 @@ async function check(copy: Copy, executed: Executed): Promise<Situation[]> {
     expect(lines, where).toEqual(start.entries.flatMap(({ index }) => executed.get(index)))
     // A crash loses what was applied, but not yet synced. A restart fetches that from the peers.
     const least = copy.when === 'stop' ? copy.appliedIndex : marked
-    expect(lastIndexOf(start), where).toBeGreaterThanOrEqual(least)
+    const isWaiting =
+      history.identity.protocol === 'pbft' &&
+      lastIndexOf(start) === least - 1 &&
+      (await changesReplicasAt(copy, least))
+    if (!isWaiting) expect(lastIndexOf(start), where).toBeGreaterThanOrEqual(least)
     if (start.snapshot !== null) seen.push('snapshot')
     if (start !== history.restart) seen.push('older start')
     if (replay.verifiedAt !== null) seen.push('verified hash')
