@@ -21,6 +21,9 @@ import { testCluster } from './support/cluster.js'
 
 const ADDED = process.env.QUORATE_TESTS === 'all' ? 3 : 1
 const PATIENT = { timeoutMs: 60_000 }
+/** An added replica may still be catching up when the next change is committed. */
+const ADDED_IS_LATE =
+  /^the change is committed, but not confirmed by n[5-7](, n[5-7])*\nrequests are paused .*\n/
 
 /** Has Q replicas sign the change, and puts it into force. */
 async function change({ root }: LocalCluster, words: readonly string[]): Promise<string> {
@@ -34,7 +37,7 @@ async function change({ root }: LocalCluster, words: readonly string[]): Promise
   for (const { name } of replicas.slice(-needed))
     sign(changeFile, { signingKey: keyFileOf(root, name) })
   const { code, stdout, stderr } = await run()
-  expect({ code, stderr }).toEqual({ code: 0, stderr: '' })
+  expect({ code, stderr: stderr.replace(ADDED_IS_LATE, '') }).toEqual({ code: 0, stderr: '' })
   return stdout
 }
 
