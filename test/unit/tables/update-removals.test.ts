@@ -160,6 +160,37 @@ it('an update that removes one old name keeps a value that another name hides', 
   })
 })
 
+it.for([
+  [{ email: 'a@example.com' }, { note: 'new' }],
+  [{ mail: 'a@example.com' }, { mail: undefined }],
+])('an update of %j keeps a number that a higher one hides', async ([address, fields]) => {
+  const store = new SharedStore()
+  const prices = { price: 10, override: 20 }
+  await store.open({ rows: table() }).write(({ rows }) => rows.set('k', { ...address, ...prices }))
+  const schema = z.preprocess(
+    (row: Row) => ({ ...row, email: row.email ?? row.mail, price: row.override ?? row.price }),
+    z.object({ email: z.string(), price: z.number(), note: z.string().optional() }),
+  )
+  const db = store.open({ rows: table(schema) })
+  await db.write(({ rows }) => rows.update('k', fields))
+  expect(await db.read(({ rows }) => rows.raw.get('k'))).toMatchObject(prices)
+})
+
+it('an update of a large row with many converted fields stays within the work budget', async () => {
+  const store = new SharedStore()
+  const each = (value: unknown) =>
+    Object.fromEntries(Array.from({ length: 12 }, (_, at) => [`p${at}`, value]))
+  const stored = { v: 2, ...each(500), samples: Array(1_000).fill(1) }
+  await store.open({ rows: table() }).write(({ rows }) => rows.set('k', stored))
+  const inEuros = (row: Row) => Object.keys(each(0)).map((name) => [name, Number(row[name]) / 100])
+  const schema = z.preprocess(
+    (row: Row) => (row.v === 2 ? { ...row, v: 1, ...Object.fromEntries(inEuros(row)) } : row),
+    z.object({ v: z.literal(1), ...each(z.number()), samples: z.array(z.number()) }),
+  )
+  const db = store.open({ rows: table(schema) })
+  expect(await db.write(({ rows }) => rows.update('k', { p0: 7 }))).toMatchObject({ p0: 7, p1: 5 })
+})
+
 it('an update without fields changes none', { tags: 'slow' }, () =>
   holds(async (drawn) => {
     await using opened = await open(drawn)
