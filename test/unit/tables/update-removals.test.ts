@@ -176,6 +176,29 @@ it.for([
   expect(await db.read(({ rows }) => rows.raw.get('k'))).toMatchObject(prices)
 })
 
+it.for([
+  ['raises a minimum', { mail: 'a', quota: 10 }, { email: 'a', quota: 100 }],
+  ['converts to the defaults', { mail: '', quota: 100 }, { email: '', quota: 100 }],
+] as const)('an update stores an upgrade that %s', async ([, stored, upgraded]) => {
+  const store = new SharedStore()
+  await store.open({ rows: table() }).write(({ rows }) => rows.set('k', { v: 1, ...stored }))
+  const schema = z.preprocess(
+    (row: Row) =>
+      row.v === 1
+        ? { ...row, v: 2, email: String(row.mail), quota: Math.max(Number(row.quota), 100) }
+        : row,
+    z.object({
+      v: z.literal(2),
+      email: z.string().default(''),
+      quota: z.number(),
+      n: z.number().optional(),
+    }),
+  )
+  const db = store.open({ rows: table(schema) })
+  await db.write(({ rows }) => rows.update('k', { n: 1 }))
+  expect(await db.read(({ rows }) => rows.raw.get('k'))).toMatchObject({ v: 2, ...upgraded })
+})
+
 it('an update of a large row with many converted fields stays within the work budget', async () => {
   const store = new SharedStore()
   const each = (value: unknown) =>
