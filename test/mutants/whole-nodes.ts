@@ -181,7 +181,7 @@ export const BUGS: Bugs = {
   'node-long-names-refused': {
     file: 'consensus/raft/member-changes.ts',
     find: "if (bytes > CONFIGURATION_BYTES_MAX) return 'too-long'",
-    replace: "if (bytes > LEGACY_CONFIGURATION_BYTES_MAX) return 'too-long'",
+    replace: "if (bytes > 1_300) return 'too-long'",
     why: 'The members of a cluster with long names cannot be changed, not even to fewer.',
     caughtBy: { mode: 'raft-nodes' },
   },

@@ -1,5 +1,8 @@
-import { existsSync, readFileSync } from 'node:fs'
-import { describe, expect, it } from 'vitest'
+import { spawnSync } from 'node:child_process'
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { describe, expect, it, onTestFinished } from 'vitest'
 import { PBFT_WORLDS } from '../../../src/self-test/explore/pbft/list.js'
 import { RAFT_WORLDS } from '../../../src/self-test/explore/raft-worlds.js'
 import { loadMutants, REPOSITORY } from '../../mutants/support/catalog.js'
@@ -38,6 +41,18 @@ describe('the planted bugs', () => {
   // If the source text of a bug has changed, change the bug in the same commit.
   it.each(mutants)('$name matches exactly one place of src/$file', (mutant) => {
     expect(mutated(source(mutant.file), mutant)).not.toBe(source(mutant.file))
+  })
+
+  // A bug with an undeclared name only throws a ReferenceError, which would pass for a catch by its test.
+  it('use only names that the source declares', { tags: 'slow' }, () => {
+    const cwd = mkdtempSync(join(tmpdir(), 'quorate-mutated-'))
+    onTestFinished(() => rmSync(cwd, { recursive: true }))
+    for (const mutant of mutants)
+      writeFileSync(join(cwd, `${mutant.name}.ts`), mutated(source(mutant.file), mutant))
+    const biome = join(REPOSITORY, 'node_modules/@biomejs/biome/bin/biome')
+    const args = [biome, 'lint', '--only=correctness/noUndeclaredVariables']
+    const { status, stderr } = spawnSync(process.execPath, args, { cwd, encoding: 'utf8' })
+    expect(status, stderr).toBe(0)
   })
 
   it('have a description of one line', () => {
